@@ -90,7 +90,7 @@ swarm: $(VENV)/.installed-dev  ## search with new random faults and inputs (SEED
 	TEST_SEED=$(SEED) HEALTHY_RUNS=200 $(PYTEST) -n logical tests/healthy
 	TEST_SEED=$(SEED) ENCODER_WORKERS=3 $(PYTEST) -n logical tests/encoders
 	TEST_SEED=$(SEED) LEAK_SEEDS=5 KILL_ROUNDS=20 DISK_KILLS=200 SCHEMATHESIS_S=120 NETNS_FAULT_S=60 $(PYTEST) \
-	  tests/leaks tests/processes/test_kill_orders.py tests/cache/test_disk_crash.py tests/test_schemathesis.py tests/netns $(ARGS)
+	  tests/leaks tests/processes/test_kill_orders.py tests/cache/test_disk_crash.py tests/admin/test_schemathesis.py tests/netns $(ARGS)
 
 fuzz: $(VENV)/.installed-dev  ## a minute of random inputs (ARGS=--help; ARGS='public --seconds 600'); Linux on x86-64
 	@PYTHONPATH=tests $(BIN)/python -m fuzz $(ARGS)

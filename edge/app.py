@@ -25,8 +25,8 @@ from edge.admin.signing_keys import SigningKeysApi
 from edge.admin.view_json import served_json, streams_json, view_json
 from edge.admin.viewers_json import viewers_json
 from edge.config import Config
-from edge.decide.scheduled import ScheduledEvent, parse_event
-from edge.decide.sizing import capacity_warning
+from edge.config.sizing import capacity_warning
+from edge.decide.orders.schedule import ScheduledEvent, parse_event
 from edge.dns.explain import explain
 from edge.dns.supervisor import NameServer
 from edge.gossip import GossipNode
@@ -45,36 +45,36 @@ from edge.net.tasks import Job, TaskSupervisor
 from edge.net.tls import PublicTls
 from edge.net.udp import GossipTransport
 from edge.node.build import Serving, Surroundings, local_url
-from edge.node.cdn_purges import CdnPurges
-from edge.node.cdn_registry import CdnRegistry
 from edge.node.clock import SystemClock
 from edge.node.contact import ContactMonitor
-from edge.node.event_handlers import EventHandlers
-from edge.node.events import DurableEvents
 from edge.node.identity import create_identity
 from edge.node.joining import PATIENCE_S, Joining
-from edge.node.keyring import KeyringManager
 from edge.node.listeners import bind_sockets, create_member, public_address
-from edge.node.load_visits import LoadVisitor
-from edge.node.monsoon import MonsoonRunner
-from edge.node.operator_changes import OperatorChanges
-from edge.node.order_store import OrderStore
-from edge.node.origin_registry import OriginRegistry
-from edge.node.origins import OriginMonitor
-from edge.node.prewarm import Prewarmer
-from edge.node.publishing import LoadPublisher
-from edge.node.purges import PurgeRunner
+from edge.node.orders.cdn_purges import CdnPurges
+from edge.node.orders.event_handlers import EventHandlers
+from edge.node.orders.events import DurableEvents
+from edge.node.orders.keyring import KeyringManager
+from edge.node.orders.operator_changes import OperatorChanges
+from edge.node.orders.purges import PurgeRunner
+from edge.node.orders.revocations import Revoker
+from edge.node.orders.schedule import Schedule
+from edge.node.orders.signing_keys import SigningKeys
+from edge.node.orders.store import OrderStore
+from edge.node.origins.health import OriginMonitor
+from edge.node.origins.prewarm import Prewarmer
+from edge.node.origins.registry import OriginRegistry
+from edge.node.origins.streams import StreamMonitor
+from edge.node.overload.monsoon import MonsoonRunner
+from edge.node.overload.publishing import LoadPublisher
 from edge.node.readiness import ReadinessCheck
-from edge.node.reroutes import Rerouter
-from edge.node.revocations import Revoker
-from edge.node.schedule import Schedule
-from edge.node.shared_tokens import SharedTokens
-from edge.node.signing_keys import SigningKeys
-from edge.node.sites import watch_sites
-from edge.node.streams import StreamMonitor
-from edge.public.agent import serve_agent
-from edge.public.connections import ViewerConnections, idle_timeout_s
-from edge.public.zones import CurrentZones
+from edge.node.routing.cdn_registry import CdnRegistry
+from edge.node.routing.load_visits import LoadVisitor
+from edge.node.routing.reroutes import Rerouter
+from edge.node.viewers.shared_tokens import SharedTokens
+from edge.node.viewers.sites import watch_sites
+from edge.public.port.connections import ViewerConnections, idle_timeout_s
+from edge.public.routing.agent import serve_agent
+from edge.public.routing.zones import CurrentZones
 from edge.report.collector import ReportCollector
 from edge.report.recorder import Recorder
 

@@ -259,7 +259,7 @@ class Member(Struct, frozen=True, array_like=True):
 class Load(Struct, frozen=True, array_like=True, gc=False):
     """Load report of one node. The node averages its rates over some seconds."""
 
-    streams: Streams  # active viewers, see `edge.state.viewers.VIEWER_TTL_S`
+    streams: Streams  # active viewers, see `edge.state.viewers.active.VIEWER_TTL_S`
     kbps: Count  # media sent, kilobits per second
     rps: Count  # requests per second
     capacity: Streams  # viewers who fit at the bitrates that they want; 0: the node takes none
@@ -337,7 +337,7 @@ class PlaceHealth(Struct, frozen=True, array_like=True, gc=False):
     late: Count = 0  # their segments arrive more slowly than they play
     stuck: Count = 0  # their stream does not advance
     failed: Count = 0  # their requests fail
-    vanished: Count = 0  # see `edge.decide.vanished`
+    vanished: Count = 0  # see `edge.decide.viewers.vanished`
     recovered: Count = 0  # they play, but were late a moment ago
 
     @property
@@ -347,7 +347,7 @@ class PlaceHealth(Struct, frozen=True, array_like=True, gc=False):
 
 
 class PathQuality(Struct, frozen=True, array_like=True, gc=False):
-    """How the viewers of one place do at one node (`edge.decide.path_quality`)."""
+    """How the viewers of one place do at one node (`edge.decide.viewers.path_quality`)."""
 
     zone: Label
     isp: Label  # "": unknown providers
@@ -360,7 +360,7 @@ class PathQuality(Struct, frozen=True, array_like=True, gc=False):
 
 
 class CappedViewers(Struct, frozen=True, array_like=True, gc=False):
-    """One node's viewers under one bitrate cap (`edge.decide.capped`)."""
+    """One node's viewers under one bitrate cap (`edge.decide.overload.caps`)."""
 
     zone: Label
     isp: Label  # "": any provider
@@ -400,7 +400,7 @@ class Durable(Struct, frozen=True, array_like=True, gc=False):
 
     kind: EventKind
     key: Path
-    at: Version  # hybrid clock: milliseconds since 1970 shifted by 16 bits (`edge.state.events`)
+    at: Version  # hybrid clock: milliseconds since 1970 shifted by 16 bits (`edge.state.orders.events`)
     origin: Name  # node that accepted it
     ttl_s: Annotated[int, Meta(ge=1, le=7 * 86_400)]
     body: Annotated[str, Meta(max_length=BODY_MAX_BYTES)] = ""
@@ -422,10 +422,10 @@ class Durable(Struct, frozen=True, array_like=True, gc=False):
 
 
 class PurgeRecord(Struct, frozen=True, array_like=True, gc=False):
-    """One record of a purge stream (`edge.state.purges`).
+    """One record of a purge stream (`edge.state.orders.purges`).
 
     It is a purge, such as `url:/a.m3u8`; or `cdn:NAME`, the outcome of purges at another CDN; or `revoke:IDS`
-    (`edge.state.revocations`); or, with an empty key, a gap, which stands for records that this node has missed
+    (`edge.state.orders.revocations`); or, with an empty key, a gap, which stands for records that this node has missed
     and is never sent.
     """
 

@@ -16,9 +16,9 @@ from cache.fake_origin import SEGMENT, PretendOrigin
 from certificates import Authority
 from cluster import Cluster
 from dns_server.in_process import dns_task
-from edge.decide.source_health import ShieldHealth, SourceHealth
+from edge.decide.origins.source_health import ShieldHealth, SourceHealth
 from edge.net.lag import LagMeter
-from edge.node.publishing import LoadPublisher
+from edge.node.overload.publishing import LoadPublisher
 from nginx.site import RecordedWorker, worker_task
 from running_node import Running
 from wait import PATIENCE_S

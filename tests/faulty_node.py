@@ -9,7 +9,7 @@ from msgspec import structs
 from edge.app import Node
 from edge.gossip.events import EventRejectedError
 from edge.model import Address, EventKind, Load, Status
-from edge.node.publishing import PUBLISH_EVERY_S
+from edge.node.overload.publishing import PUBLISH_EVERY_S
 from edge.wire.messages import Announce, Claim, LoadRow, Loads, encode
 
 PURGES_PER_S = 200

@@ -29,21 +29,21 @@ from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
 from edge.admin.signing_keys import SigningKeysApi
 from edge.admin.view_stream import ViewFeed
-from edge.decide.stream_checks import CHECKS_PATH, StreamChecks
+from edge.decide.origins.stream_checks import CHECKS_PATH, StreamChecks
 from edge.dns.explain import DnsExplanation
 from edge.gossip.bulk import PATH as SYNC
 from edge.http.marks import without_tokens
 from edge.model import ConfigError
 from edge.net.connections import SERVER
-from edge.node.cdn_registry import CdnRegistry
-from edge.node.events import DurableEvents
-from edge.node.keyring import KeyringManager
-from edge.node.monsoon import MonsoonRunner
-from edge.node.origin_registry import OriginRegistry
-from edge.node.prewarm import Prewarmer
+from edge.node.orders.events import DurableEvents
+from edge.node.orders.keyring import KeyringManager
+from edge.node.origins.prewarm import Prewarmer
+from edge.node.origins.registry import OriginRegistry
+from edge.node.overload.monsoon import MonsoonRunner
 from edge.node.readiness import Readiness
+from edge.node.routing.cdn_registry import CdnRegistry
 from edge.public.parser import NOT_UTF8, is_utf8
-from edge.public.redirects import BadRouteRequestError, Routes
+from edge.public.routing.redirects import BadRouteRequestError, Routes
 from edge.report.schema import PATH as REPORT_PATH
 
 log = logging.getLogger(__name__)

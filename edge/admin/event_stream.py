@@ -11,7 +11,7 @@ from msgspec.structs import asdict
 
 from edge.admin.view_json import SeenEvent
 from edge.model import GossipEvent, UrgentEvent
-from edge.node.events import DurableEvents
+from edge.node.orders.events import DurableEvents
 from edge.report.records import Event
 
 log = logging.getLogger("edge")

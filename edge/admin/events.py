@@ -10,7 +10,7 @@ from edge.admin.auth import Authorizer
 from edge.admin.routes import PURGE_METHOD
 from edge.gossip.events import EventRejectedError
 from edge.model import ConfigError
-from edge.node.events import DurableEvents
+from edge.node.orders.events import DurableEvents
 
 # Creates an event from a request's fields, and describes it.
 Accept = Callable[[dict[str, Any]], dict[str, Any] | Awaitable[dict[str, Any]]]

@@ -14,8 +14,8 @@ from aiohttp import web
 from edge.admin.events import create_event_response
 from edge.model import ConfigError, Status
 from edge.net.sockets import is_from_this_machine
-from edge.node.events import DurableEvents
-from edge.node.keyring import KeyringManager
+from edge.node.orders.events import DurableEvents
+from edge.node.orders.keyring import KeyringManager
 from edge.wire import key_commands
 from edge.wire.key_commands import KeyCommand
 from edge.wire.keys import RING_MAX, fingerprint, key_id, parse_key

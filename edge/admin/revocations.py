@@ -5,8 +5,8 @@ import re
 from aiohttp import web
 
 from edge.model import ConfigError
-from edge.node.revocations import Revoker
-from edge.node.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES, SharedTokens
+from edge.node.orders.revocations import Revoker
+from edge.node.viewers.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES, SharedTokens
 
 _NUMBER = re.compile("[0-9]{1,9}")
 

@@ -12,11 +12,11 @@ from edge.admin import requests, responses
 from edge.admin.report import TIME_MAX_S
 from edge.admin.signing_keys import KeyList
 from edge.admin.tokens import Role
-from edge.decide.stream_checks import CHECKS_PATH, StreamChecks
+from edge.decide.origins.stream_checks import CHECKS_PATH, StreamChecks
 from edge.dns.explain import DnsExplanation
 from edge.gossip.bulk import PATH as SYNC
 from edge.node.readiness import Readiness
-from edge.node.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES
+from edge.node.viewers.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES
 from edge.report import schema as report
 
 JSON = "application/json"

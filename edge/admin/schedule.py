@@ -5,14 +5,19 @@ from collections.abc import Callable
 from dataclasses import asdict
 from typing import Any
 
-from edge.decide import capacity
-from edge.decide.announced import DELAY_MAX_S, cluster_clock_offset_s
-from edge.decide.capacity import CapacityCheck
-from edge.decide.scheduled import DURATION_DEFAULT_S, GROWTH_SHARE_DEFAULT, ScheduledEvent, validate_event
+from edge.decide.orders import event_capacity as capacity
+from edge.decide.orders.announced import DELAY_MAX_S, cluster_clock_offset_s
+from edge.decide.orders.event_capacity import CapacityCheck
+from edge.decide.orders.schedule import (
+    DURATION_DEFAULT_S,
+    GROWTH_SHARE_DEFAULT,
+    ScheduledEvent,
+    validate_event,
+)
 from edge.http.keys import BadTargetError, normal_target
 from edge.model import ConfigError
-from edge.node.events import TTL_MAX_S, DurableEvents
-from edge.node.schedule import SCHEDULED_MAX, Schedule
+from edge.node.orders.events import TTL_MAX_S, DurableEvents
+from edge.node.orders.schedule import SCHEDULED_MAX, Schedule
 from edge.state.view import ClusterView
 
 AHEAD_MAX_DAYS = 366

@@ -5,7 +5,7 @@ from dataclasses import asdict
 from typing import Any
 
 from edge.config.services import Service
-from edge.decide.origins import OriginPool
+from edge.decide.origins.choice import OriginPool
 from edge.http.services import ServiceIndex
 
 

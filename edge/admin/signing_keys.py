@@ -9,10 +9,10 @@ import msgspec
 from msgspec import Struct
 
 from edge.model import BODY_MAX_BYTES, ConfigError, Status
-from edge.node.events import TTL_MAX_S, DurableEvents
 from edge.node.member_queries import MemberQueries
-from edge.node.signing_key_orders import order_key
-from edge.node.signing_keys import KEYS_QUESTION, HeldKey, NodeKeys
+from edge.node.orders.events import TTL_MAX_S, DurableEvents
+from edge.node.orders.signing_key_orders import order_key
+from edge.node.orders.signing_keys import KEYS_QUESTION, HeldKey, NodeKeys
 from edge.state.view import ClusterView
 
 _ANSWER_S = 3.0

@@ -8,7 +8,7 @@ from msgspec.structs import asdict
 
 from edge.cache.backend import Figures
 from edge.cache.counters import CacheCounters
-from edge.decide.census import Census
+from edge.decide.viewers.census import Census
 from edge.model import PROTOCOL_TAG, RegionSum
 from edge.state.view import ClusterView, NodeView, Partition
 from edge.wire.signatures import fingerprint

@@ -4,8 +4,8 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from edge.decide import capped
-from edge.decide.health import (
+from edge.decide.overload import caps as capped
+from edge.decide.viewers.health import (
     CRITICAL,
     LEVELS,
     OK,

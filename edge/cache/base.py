@@ -17,8 +17,8 @@ from edge.cache.upstream.remedies import Remedies
 from edge.cache.upstream.streams import Streams
 from edge.config import MonsoonConfig
 from edge.config.services import SCOPE, ServiceTable
-from edge.decide.sightings import Stuck
-from edge.decide.stream_checks import StreamCheck
+from edge.decide.origins.sightings import Stuck
+from edge.decide.origins.stream_checks import StreamCheck
 
 
 class PrewarmOptions(NamedTuple):

@@ -16,7 +16,7 @@ import msgspec
 from msgspec import Struct
 
 from edge.cache.broadcasts import Broadcast, Broadcasts
-from edge.decide.timelines import Timeline
+from edge.decide.origins.timelines import Timeline
 
 log = logging.getLogger(__name__)
 

@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 
 from edge.cache.purge import Purge
 from edge.cache.segment_names import PATTERNS_MAX, folder_of
-from edge.decide.timelines import (
+from edge.decide.origins.timelines import (
     PAUSE_TARGETS,
     Timeline,
     Version,

@@ -27,7 +27,7 @@ from edge.cache.upstream.stream_check import check_stream
 from edge.cache.versions import Versions
 from edge.config import MonsoonConfig
 from edge.config.services import ServiceTable
-from edge.decide.stream_checks import StreamCheck
+from edge.decide.origins.stream_checks import StreamCheck
 from edge.http.body import ArrivingBody, BrokenBodyError, ChangedBodyError, LargeBody, OpenEndedBody
 from edge.http.explain import explain_not_stored, reason_not_stored
 from edge.http.keys import MEDIA, CacheKey, Kind, is_slice

@@ -13,11 +13,11 @@ from edge.cache.base import NodeCache
 from edge.cache.counters import CacheCounters
 from edge.cache.live import LiveReport
 from edge.cache.tracks import Link
-from edge.decide.degradation import DegradationPolicy
-from edge.decide.origin_link import LinkReport, LinkVerdict
-from edge.decide.origins import Health, OriginPool, OriginState
-from edge.decide.outages import FillCounts, Stream
-from edge.decide.stream_moves import Choice
+from edge.decide.origins.choice import Health, OriginPool, OriginState
+from edge.decide.origins.link import LinkReport, LinkVerdict
+from edge.decide.origins.moves import Choice
+from edge.decide.origins.outages import FillCounts, Stream
+from edge.decide.overload.policy import DegradationPolicy
 from edge.http.services import ServiceCounters
 
 OriginName = tuple[str, str]  # its first service, and its URL

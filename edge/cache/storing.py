@@ -27,7 +27,7 @@ from edge.cache.settings import CacheSettings
 from edge.cache.upstream.fetch import MISSING, Fetch, UpstreamResponse
 from edge.cache.upstream.peer import is_stale_copy
 from edge.cache.windows import Content
-from edge.decide.timelines import has_advanced
+from edge.decide.origins.timelines import has_advanced
 from edge.http.cors import CORS, keep_policy
 from edge.http.fields import field_lines, joined_field, unmodified_s
 from edge.http.request import Forwarded, has_credentials

@@ -24,8 +24,8 @@ from edge.playlists.dash import Mpd
 from edge.playlists.hls import VARIANT, MediaPlaylist, MultivariantPlaylist
 from edge.playlists.parse import Playlist
 from edge.state.bounded import BoundedDict
-from edge.state.counts import checksum_of
-from edge.state.players import UNKNOWN_OBJECT, StreamObject, Track
+from edge.state.viewers.counts import checksum_of
+from edge.state.viewers.players import UNKNOWN_OBJECT, StreamObject, Track
 
 LINKS_MAX = 4 * PATTERNS_MAX
 UNKNOWN_MAX = 12  # paths; they fit into a query

@@ -17,7 +17,7 @@ from edge.cache.storing import NewResponse
 from edge.cache.tiers import TieredStore
 from edge.cache.upstream.fetch import MISSING, Fetch, Listing, Source, UpstreamResponse
 from edge.cache.upstream.streams import Streams
-from edge.decide.timelines import Version, compare
+from edge.decide.origins.timelines import Version, compare
 from edge.http.keys import CacheKey, linked_target, without_directives
 from edge.http.response import Completeness, StoredResponse
 from edge.playlists.parse import init_uris

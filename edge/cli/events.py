@@ -19,8 +19,8 @@ from edge.cli.examples import examples
 from edge.cli.follow import STREAM_TIMEOUT, EventFollower
 from edge.cli.output import clock, make_console, plain_table, print_json
 from edge.cli.service import run_service, until_stopped
-from edge.decide import reroutes
-from edge.decide.stream_moves import KEY_PREFIX, RESTART_PREFIX, Move
+from edge.decide.origins.moves import KEY_PREFIX, RESTART_PREFIX, Move
+from edge.decide.routing import reroutes
 from edge.model import ConfigError
 from edge.net.text import printable
 

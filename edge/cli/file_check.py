@@ -7,21 +7,21 @@ from typing import NamedTuple
 
 from edge.admin.auth import Authorizer
 from edge.config import Config
-from edge.decide.sites import Sites
+from edge.decide.viewers.sites import Sites
 from edge.dns.records import read_records
 from edge.http_client import ClientTls
 from edge.model import ConfigError
 from edge.net.log_file import check_path
 from edge.net.tls import PublicTls
 from edge.node.build import create_services, create_verifiers
-from edge.node.cdn_requests import read_purge_token
 from edge.node.cdns import Cdns
-from edge.node.event_handlers import parse_handlers
 from edge.node.files import read_ring
 from edge.node.identity import read_key_file
-from edge.public.geo import Locator
-from edge.public.proxies import Proxies
-from edge.public.restrictions import PlaceGuard
+from edge.node.orders.cdn_requests import read_purge_token
+from edge.node.orders.event_handlers import parse_handlers
+from edge.public.viewers.geo import Locator
+from edge.public.viewers.proxies import Proxies
+from edge.public.viewers.restrictions import PlaceGuard
 
 log = logging.getLogger(__name__)
 

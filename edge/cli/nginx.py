@@ -10,7 +10,7 @@ from edge.cli.examples import examples
 from edge.cli.local_node import refuse_root
 from edge.cli.settings import load_settings, settings_options
 from edge.config import Config
-from edge.decide.sizing import capacity_warning
+from edge.config.sizing import capacity_warning
 from edge.model import ConfigError
 from edge.net.key_files import write_output
 from edge.net.machine import read_machine

@@ -13,7 +13,7 @@ from edge.cli.examples import examples
 from edge.cli.listing import ListingGroup, has_subcommand, send_change
 from edge.cli.output import date_and_clock, make_console, plain_table, print_json
 from edge.config.origins import PRIORITY_MAX, WEIGHT_MAX
-from edge.decide.stream_checks import CHECK_MAX_S, CHECKS_PATH, State, StreamChecks
+from edge.decide.origins.stream_checks import CHECK_MAX_S, CHECKS_PATH, State, StreamChecks
 from edge.net.text import printable
 
 _PATH = "/v1/origins"

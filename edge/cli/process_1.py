@@ -15,7 +15,7 @@ def act_as_init() -> None:
 
     Orphans, such as `kubectl exec` may leave, become children of process 1. The kernel reaps them if their parent
     ignores SIGCHLD (sigaction(2)); uvloop would refuse a handler. Waiting for a child of its own ends that, so such a
-    command must reap orphans itself, as `edge.node.event_handlers` does.
+    command must reap orphans itself, as `edge.node.orders.event_handlers` does.
     """
     if os.getpid() == 1:
         signal.signal(signal.SIGCHLD, signal.SIG_IGN)

@@ -19,7 +19,7 @@ from edge.http.copied_urls import has_host, target_inside, without_secrets
 from edge.http.services import ServiceIndex
 from edge.model import PURGE_MAX_BYTES, ConfigError
 from edge.net.text import printable
-from edge.node.cdn_requests import worse
+from edge.node.orders.cdn_requests import worse
 
 _VALUE_MAX = PURGE_MAX_BYTES - len("prefix:")
 _LOOK_S = 0.01  # enough to ask for the state of a purge once

@@ -13,9 +13,9 @@ from edge.cli.numbers import parse_duration
 from edge.cli.output import date_and_clock, make_console, plain_table, print_json
 from edge.model import ConfigError
 from edge.net.text import printable
-from edge.node.revocations import read_subscriber, read_token
-from edge.node.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES
-from edge.state.revocations import NO_END, REVOCATIONS_MAX, REVOKED_FOR_MAX_S
+from edge.node.orders.revocations import read_subscriber, read_token
+from edge.node.viewers.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES
+from edge.state.orders.revocations import NO_END, REVOCATIONS_MAX, REVOKED_FOR_MAX_S
 
 _PATH = "/v1/revocations"
 _KINDS = click.Choice(["token", "subscriber"])

@@ -16,7 +16,7 @@ from edge.model import ConfigError
 from edge.public.signing.container import claim_for_prefix, claim_for_uri
 from edge.public.signing.keys import read_signing_key
 from edge.public.signing.token import RENEW_BY_COOKIE, create_token
-from edge.state.revocations import token_id
+from edge.state.orders.revocations import token_id
 
 _KEY_FILE = "--key-file"
 

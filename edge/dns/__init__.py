@@ -3,5 +3,5 @@
     main process   supervisor.py  sends a `Snapshot` of zones, names and records.py several times a second
     DNS process    process.py -> transport.py -> responder.py -> wire.py, clients.py
 
-The choice of a zone is in `edge.decide.zone_choice`.
+The choice of a zone is in `edge.decide.routing.zone_choice`.
 """

@@ -10,7 +10,7 @@ from edge.dns.transport import Transport
 from edge.net.children import SILENCE_MAX_S, receive_message, send_message
 from edge.net.logs import configure_logging
 from edge.net.machine import allow_open_files
-from edge.public.geo import Locator
+from edge.public.viewers.geo import Locator
 
 
 async def serve(channel: int, *files: int, is_process: bool = True) -> None:

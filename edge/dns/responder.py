@@ -9,17 +9,17 @@ from typing import NamedTuple
 from zlib import crc32
 
 from edge.config import DnsConfig
-from edge.decide.host_names import Target
-from edge.decide.reroutes import Reroute, Reroutes
 from edge.decide.routing import UNKNOWN_PLACE, Place
-from edge.decide.sites import Sites
-from edge.decide.zone_choice import Zone, ZoneChoice
+from edge.decide.routing.host_names import Target
+from edge.decide.routing.reroutes import Reroute, Reroutes
+from edge.decide.routing.zone_choice import Zone, ZoneChoice
+from edge.decide.viewers.sites import Sites
 from edge.dns import wire
 from edge.dns.clients import group_of, locate, reroute_of
 from edge.dns.http3 import Endpoint, host_and_port, https_record
 from edge.dns.wire import AAAA, A, Answer, Code, Name, Query
 from edge.net.sharded_cache import sharded_cache
-from edge.public.geo import Locator
+from edge.public.viewers.geo import Locator
 
 ADDRESSES_MAX = 8  # in one answer
 _CACHED_CLIENTS = 65_536

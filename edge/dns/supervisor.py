@@ -6,8 +6,8 @@ from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack, closing
 
 from edge.config import Config
-from edge.decide.host_names import host_names
-from edge.decide.reroutes import Reroutes
+from edge.decide.routing.host_names import host_names
+from edge.decide.routing.reroutes import Reroutes
 from edge.dns.http3 import http3_endpoints
 from edge.dns.responder import Counts, Snapshot, StaticRecords
 from edge.net.children import (
@@ -20,8 +20,8 @@ from edge.net.children import (
     send_message,
 )
 from edge.net.file_watcher import FileWatcher
-from edge.public.geo import Locator
-from edge.public.zones import CurrentZones
+from edge.public.routing.zones import CurrentZones
+from edge.public.viewers.geo import Locator
 
 
 class NameServer:

@@ -4,7 +4,14 @@ from urllib.parse import urlencode, urlsplit
 
 import aiohttp
 
-from edge.decide.stream_checks import CHECK_MAX_S, CHECKS_PATH, MEANINGS, AtOrigin, State, StreamChecks
+from edge.decide.origins.stream_checks import (
+    CHECK_MAX_S,
+    CHECKS_PATH,
+    MEANINGS,
+    AtOrigin,
+    State,
+    StreamChecks,
+)
 from edge.doctor.members import AdminError, fetch_json
 from edge.doctor.report import Report
 from edge.http.marks import path_to_sign, without_tokens

@@ -25,7 +25,7 @@ from edge.doctor.transport import open_client
 from edge.doctor.urls import origin_of
 from edge.doctor.viewer import Viewer
 from edge.model import host_of
-from edge.public.echo import ECHO_PATH
+from edge.public.viewers.echo import ECHO_PATH
 
 PLAY_MAX_S = 60.0
 ASK_MAX_S = 30.0

@@ -7,7 +7,7 @@ import msgspec
 from edge.doctor.transport import Reply
 from edge.doctor.urls import origin_of
 from edge.doctor.viewer import Viewer
-from edge.public.echo import ECHO_PATH, Echo
+from edge.public.viewers.echo import ECHO_PATH, Echo
 
 _PREFIX_SEGMENTS_MAX = 2
 

@@ -9,9 +9,9 @@ from edge.doctor.nodes import NodeAnswer
 from edge.doctor.report import Report, Topic, duration
 from edge.doctor.transport import Reply
 from edge.doctor.urls import shown
-from edge.public.restrictions import REFUSAL
 from edge.public.signing.formats import find_token
 from edge.public.signing.token import REASONS
+from edge.public.viewers.restrictions import REFUSAL
 
 _TOKEN_REFUSAL = re.compile(r"signed URL: (\w+)")
 _KEYS = "Give the nodes the signer's public key: signing.keys_file, or signing_keys_file of the service."

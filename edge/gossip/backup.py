@@ -14,7 +14,7 @@ from edge.gossip.detection.partition import PartitionDetector
 from edge.gossip.outbox import Outbox
 from edge.gossip.publish import Publisher
 from edge.model import Address, Durable, Member, Status
-from edge.state.events import TICK_BITS
+from edge.state.orders.events import TICK_BITS
 from edge.state.token_bucket import TokenBucket
 from edge.wire.errors import DecodeError
 from edge.wire.frame import OVERHEAD_BYTES

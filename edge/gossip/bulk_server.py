@@ -13,7 +13,7 @@ from edge.gossip.core import Core
 from edge.gossip.members import bucket_of
 from edge.gossip.sync import Sync, differing_buckets
 from edge.model import Status, generation_of
-from edge.state.events import EventLog
+from edge.state.orders.events import EventLog
 from edge.wire.bulk import BulkRequest, batch_payloads, decode_request
 from edge.wire.errors import DecodeError
 from edge.wire.messages import EventMessage, encode, encode_record, join

@@ -15,7 +15,7 @@ from edge.gossip.outbox import MESSAGE_MAX_BYTES
 from edge.gossip.propagation import PropagationLatency
 from edge.model import Address, Durable, EventKind, Status
 from edge.state.bounded import BoundedDict
-from edge.state.events import AHEAD_MAX_MS, NEVER_EVICTED, TICK_BITS, EventLog, HybridClock, digest_of
+from edge.state.orders.events import AHEAD_MAX_MS, NEVER_EVICTED, TICK_BITS, EventLog, HybridClock, digest_of
 from edge.wire.messages import EventMessage, LoadRow, encode
 
 _PRESENT = (Status.ALIVE, Status.SUSPECT)

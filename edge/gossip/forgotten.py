@@ -11,7 +11,7 @@ from edge.gossip.core import Core
 from edge.gossip.events import Events
 from edge.gossip.members import GONE
 from edge.model import ConfigError, Durable, EventKind, Member
-from edge.state.events import EventLog
+from edge.state.orders.events import EventLog
 
 _PREFIX = "forget/"
 _TTL_MAX_S = 7 * 86_400

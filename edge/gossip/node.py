@@ -67,8 +67,8 @@ from edge.model import (
     TopSegments,
     ViewerHealth,
 )
-from edge.state.events import EventLog
-from edge.state.purges import Entry, SavedPurges
+from edge.state.orders.events import EventLog
+from edge.state.orders.purges import Entry, SavedPurges
 from edge.state.reports import ReportTable
 from edge.state.view import ClusterView
 from edge.wire import messages

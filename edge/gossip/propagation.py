@@ -7,8 +7,8 @@ older than this process, so they are not counted; neither are those of members t
 
 from edge.gossip.core import Core
 from edge.model import REPORT_STEPS_PER_S, Durable, PurgeRecord
-from edge.state.events import TICK_BITS
 from edge.state.histogram import Histogram
+from edge.state.orders.events import TICK_BITS
 from edge.wire.messages import LoadRow
 
 _CLOCK_ERROR_MAX_S = 0.5  # of the measured offset; more negative ages mean that a clock was set

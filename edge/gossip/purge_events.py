@@ -11,7 +11,7 @@ from edge.gossip.core import Core
 from edge.gossip.events import Events
 from edge.gossip.purges import Purges
 from edge.model import PATH_MAX_BYTES, Durable, EventKind, Member, PurgeRecord, Status
-from edge.state.events import EventLog
+from edge.state.orders.events import EventLog
 from edge.state.token_bucket import TokenBucket
 
 _COPY_EVERY_S = 0.5

@@ -10,7 +10,7 @@ from edge.gossip.core import Core
 from edge.gossip.purges import Purges
 from edge.model import HARD, Address, Status
 from edge.state.bounded import BoundedDict
-from edge.state.purges import LATE_S
+from edge.state.orders.purges import LATE_S
 from edge.state.token_bucket import TokenBucket
 from edge.wire.errors import DecodeError
 from edge.wire.messages import (

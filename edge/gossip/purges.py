@@ -12,8 +12,8 @@ from edge.gossip.core import Core
 from edge.gossip.events import EventRejectedError
 from edge.gossip.propagation import PropagationLatency
 from edge.model import HARD, Address, PurgeRecord, Status
-from edge.state.events import TICK_BITS
-from edge.state.purges import Entry, PurgeStreams, SavedPurges
+from edge.state.orders.events import TICK_BITS
+from edge.state.orders.purges import Entry, PurgeStreams, SavedPurges
 from edge.wire.purges import encode_purge
 
 PENDING_MAX = 8192  # entries that the application has not taken; further ones wait at their senders

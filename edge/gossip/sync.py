@@ -4,7 +4,7 @@ from edge.gossip.bulk import Bulk
 from edge.gossip.core import Core
 from edge.gossip.members import GONE, bucket_of
 from edge.model import Address, Member, Status
-from edge.state.events import EventLog
+from edge.state.orders.events import EventLog
 from edge.wire.messages import (
     BUCKET_BYTES,
     BUCKETS,

@@ -59,7 +59,7 @@ class TokenParameterError(BadTargetError):
 class PathToken(NamedTuple):
     """A viewer's token with a seal, which nginx can check (`edge.public.signing.seals`)."""
 
-    ident: str  # this and the next one: `edge.state.revocations.Holder`
+    ident: str  # this and the next one: `edge.state.orders.revocations.Holder`
     subscriber: str
     secret_id: str
     expires: str  # the last second in which the seal is valid, since 1970

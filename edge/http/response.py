@@ -11,7 +11,7 @@ from edge.http.body import Body, LargeBody
 from edge.http.cors import CORS
 from edge.playlists.hls import SEGMENT_BYTES, MediaPlaylist
 from edge.playlists.parse import Format, Playlist
-from edge.state.revocations import Holder
+from edge.state.orders.revocations import Holder
 
 NO_STORE = {"Cache-Control": "no-store"}
 _OVERHEAD_BYTES = 1024  # memory for a stored response besides its key, body, tags and playlist

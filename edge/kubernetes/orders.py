@@ -32,8 +32,8 @@ from edge.kubernetes.orders_format import (
 from edge.kubernetes.resources import ApiError, ConfigMap
 from edge.model import Durable
 from edge.net.backoff import Backoff
-from edge.state.events import AHEAD_MAX_MS
-from edge.state.revocations import Revocations
+from edge.state.orders.events import AHEAD_MAX_MS
+from edge.state.orders.revocations import Revocations
 
 log = logging.getLogger(__name__)
 

@@ -6,9 +6,11 @@ from collections.abc import Iterable, Mapping
 import msgspec
 from msgspec import Struct
 
-from edge.decide import cdn_changes, origin_changes, override, scheduled
+from edge.decide.orders import cdn_changes, origin_changes
+from edge.decide.orders import overrides as override
+from edge.decide.orders import schedule as scheduled
 from edge.model import Durable, EventKind
-from edge.state.revocations import Id, Revocation
+from edge.state.orders.revocations import Id, Revocation
 
 DATA_KEY = "orders.json"
 REVOCATIONS_KEY = "revocations.json"

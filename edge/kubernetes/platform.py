@@ -27,7 +27,7 @@ from edge.kubernetes.watch import SliceWatcher
 from edge.model import Address, ConfigError, Durable, GossipEvent
 from edge.net.sockets import resolve
 from edge.net.tasks import TaskSupervisor
-from edge.state.revocations import Revocations
+from edge.state.orders.revocations import Revocations
 
 if TYPE_CHECKING:
     from edge.kubernetes.api import Api

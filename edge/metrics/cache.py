@@ -7,11 +7,11 @@ from prometheus_client.core import Metric
 
 from edge.cache.backend import Backend
 from edge.cache.base import NodeCache
-from edge.decide.origins import OriginPool
+from edge.decide.origins.choice import OriginPool
 from edge.http.services import ServiceIndex
 from edge.metrics.families import counter, gauge, histogram, totals_of
 from edge.net.file_watcher import FileWatcher
-from edge.node.prewarm import Prewarmer
+from edge.node.origins.prewarm import Prewarmer
 
 _BACKEND_HELP = {
     "cache_disk_full": "1 while cache.disk_path is full and nothing more is stored.",

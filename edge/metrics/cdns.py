@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from prometheus_client.core import Metric
 
 from edge.metrics.families import counter, gauge
-from edge.node.cdn_purges import CdnPurges
 from edge.node.cdns import Cdns
+from edge.node.orders.cdn_purges import CdnPurges
 
 
 def cdn_metrics(cdns: Cdns, purges: CdnPurges) -> Iterator[Metric]:

@@ -5,8 +5,8 @@ from collections.abc import Iterator, Mapping
 from prometheus_client.core import Metric
 
 from edge.metrics.families import gauge
-from edge.node.census import CensusTaker
-from edge.state.traffic import CLIENTS_MIN
+from edge.node.viewers.census import CensusTaker
+from edge.state.overload.traffic import CLIENTS_MIN
 
 
 def census_metrics(census: CensusTaker, streams_max: int) -> Iterator[Metric]:

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from prometheus_client.core import Metric
 
-from edge.decide.announced import cluster_clock_offset_s
+from edge.decide.orders.announced import cluster_clock_offset_s
 from edge.gossip import GossipNode
 from edge.metrics.families import counter, gauge, histogram, totals_of
 from edge.model import Status
-from edge.node.keyring import KeyringManager
+from edge.node.orders.keyring import KeyringManager
 from edge.state.view import ClusterView, Partition
 from edge.wire.keys import key_id
 

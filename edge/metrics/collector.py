@@ -27,18 +27,18 @@ from edge.net.tasks import TaskSupervisor
 from edge.net.tls import PublicTls
 from edge.net.udp import GossipTransport
 from edge.node.build import Serving
-from edge.node.cdn_purges import CdnPurges
-from edge.node.event_handlers import EventHandlers
-from edge.node.events import DurableEvents
-from edge.node.keyring import KeyringManager
-from edge.node.monsoon import MonsoonRunner
-from edge.node.order_store import OrderStore
-from edge.node.prewarm import Prewarmer
-from edge.node.reroutes import Rerouter
-from edge.node.schedule import Schedule
-from edge.node.streams import StreamMonitor
-from edge.public.connections import ViewerConnections
-from edge.public.zones import CurrentZones
+from edge.node.orders.cdn_purges import CdnPurges
+from edge.node.orders.event_handlers import EventHandlers
+from edge.node.orders.events import DurableEvents
+from edge.node.orders.keyring import KeyringManager
+from edge.node.orders.schedule import Schedule
+from edge.node.orders.store import OrderStore
+from edge.node.origins.prewarm import Prewarmer
+from edge.node.origins.streams import StreamMonitor
+from edge.node.overload.monsoon import MonsoonRunner
+from edge.node.routing.reroutes import Rerouter
+from edge.public.port.connections import ViewerConnections
+from edge.public.routing.zones import CurrentZones
 from edge.report.store import RecordStore
 
 if TYPE_CHECKING:  # an extra, which may not be installed

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from prometheus_client.core import Metric
 
-from edge.decide.zone_choice import ZoneChoice
+from edge.decide.routing.zone_choice import ZoneChoice
 from edge.dns.supervisor import NameServer
 from edge.dns.wire import Code
 from edge.metrics.families import counter, gauge

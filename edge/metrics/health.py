@@ -6,13 +6,13 @@ from contextlib import suppress
 
 from prometheus_client.core import Metric
 
-from edge.decide.reroutes import Phase
+from edge.decide.routing.reroutes import Phase
 from edge.http.keys import BadTargetError
 from edge.http.response import FULL
 from edge.http.services import ServiceIndex
 from edge.metrics.families import counter, gauge
-from edge.node.health import HealthMonitor
-from edge.node.reroutes import Rerouter
+from edge.node.routing.reroutes import Rerouter
+from edge.node.viewers.health import HealthMonitor
 from edge.state.view import ClusterView
 
 

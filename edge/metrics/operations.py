@@ -10,11 +10,11 @@ from edge.kubernetes import orders
 from edge.kubernetes.platform import Kubernetes
 from edge.kubernetes.watch import REASONS
 from edge.metrics.families import counter, gauge
-from edge.node.event_handlers import EventHandlers
-from edge.node.events import DurableEvents
-from edge.node.monsoon import MonsoonRunner
-from edge.node.order_store import OrderStore
-from edge.node.schedule import Schedule
+from edge.node.orders.event_handlers import EventHandlers
+from edge.node.orders.events import DurableEvents
+from edge.node.orders.schedule import Schedule
+from edge.node.orders.store import OrderStore
+from edge.node.overload.monsoon import MonsoonRunner
 from edge.report.store import RecordStore
 
 

@@ -6,9 +6,9 @@ from collections.abc import Iterator
 
 from prometheus_client.core import Metric
 
-from edge.decide.stream_moves import Reason
+from edge.decide.origins.moves import Reason
 from edge.metrics.families import counter, gauge
-from edge.node.streams import StreamMonitor
+from edge.node.origins.streams import StreamMonitor
 
 _MOVES = (*(reason.value for reason in Reason), "returned")
 

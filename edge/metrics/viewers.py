@@ -9,14 +9,14 @@ from prometheus_client.core import Metric
 from edge.metrics.families import counter, gauge, histogram
 from edge.net.tls import PublicTls
 from edge.node.member_queries import MemberQueries
-from edge.public.audience import Audience
-from edge.public.connections import ViewerConnections
+from edge.public.admission import Sessions
 from edge.public.editor import CAPPED, Editor
-from edge.public.redirects import Routes
-from edge.public.sessions import Sessions
-from edge.public.steering import FORMATS, SteeringApi
-from edge.state.revocations import Revocations
-from edge.state.traffic import Traffic
+from edge.public.overload.audience import Audience
+from edge.public.port.connections import ViewerConnections
+from edge.public.routing.redirects import Routes
+from edge.public.routing.steering import FORMATS, SteeringApi
+from edge.state.orders.revocations import Revocations
+from edge.state.overload.traffic import Traffic
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
     from edge.public.signing.guard import TokenGuard

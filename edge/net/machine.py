@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-from edge.decide.sizing import Machine
+from edge.config.sizing import Machine
 
 _ROOT = Path("/")
 _OPEN_FILES_MAX = 1 << 20  # Linux's default of fs.nr_open, which also holds without a limit

@@ -24,7 +24,7 @@ from edge.nginx.keys import encode_path, is_unambiguous
 from edge.public.authorization import Authorizer
 from edge.public.signing.accepted import AcceptedToken, folder_of
 from edge.public.signing.token import has_compact_form
-from edge.state.revocations import Holder
+from edge.state.orders.revocations import Holder
 
 if TYPE_CHECKING:
     from edge.public.signing.guard import TokenGuard

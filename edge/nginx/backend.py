@@ -15,7 +15,7 @@ from edge.cache.purge import Purge
 from edge.cache.tiers import Tier
 from edge.config import Config
 from edge.config.protection import Protection
-from edge.decide.safe_load import Strain
+from edge.decide.overload.capacity import Strain
 from edge.gossip import GossipNode
 from edge.http.observer import Observer
 from edge.http.request import Request
@@ -46,15 +46,15 @@ from edge.nginx.workers.messages import CountKeySessions, CountViewers, Finish, 
 from edge.nginx.workers.snapshots import Snapshots
 from edge.nginx.workers.totals import Totals
 from edge.nginx.workers.volume import Volume
-from edge.public.audience import Audience
 from edge.public.authorization import Authorizer
-from edge.public.front import Decider, Forwarding
-from edge.public.health import Survey
-from edge.public.session_start import Admit
-from edge.state.counts import Selection, ViewerCounts
-from edge.state.revocations import Revocations
-from edge.state.token_use import Addresses, KeySessions
-from edge.state.viewers import Sampling, ViewerSample
+from edge.public.overload.audience import Audience
+from edge.public.playlists.session_start import Admit
+from edge.public.port.front import Decider, Forwarding
+from edge.public.viewers.health import Survey
+from edge.state.orders.revocations import Revocations
+from edge.state.viewers.active import Sampling, ViewerSample
+from edge.state.viewers.counts import Selection, ViewerCounts
+from edge.state.viewers.token_use import Addresses, KeySessions
 
 log = logging.getLogger(__name__)
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 import msgspec
 
 from edge.cache.purge import Purge, matches
-from edge.decide.sizing import WORKERS_MAX
+from edge.config.sizing import WORKERS_MAX
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.cache_index import CacheEntry, NginxCacheIndex
 from edge.nginx.keys import cache_file_name

@@ -8,8 +8,8 @@ from urllib.parse import quote, urlsplit
 from edge.cache.settings import PATIENT_S
 from edge.config import TOKEN_FIELD, Config
 from edge.config.services import DEFAULT_CERTIFICATE, QueryRule
-from edge.decide.degradation import REFUSALS, RETRY_AFTER_S
-from edge.decide.sizing import Machine, capacity_warning, size_nginx
+from edge.config.sizing import Machine, capacity_warning, size_nginx
+from edge.decide.overload.policy import REFUSALS, RETRY_AFTER_S
 from edge.http import cors, marks
 from edge.http.keys import MEDIA_SUFFIXES, SLICE_BYTES
 from edge.http.request import QUESTION_PREFIX, READY_PATH, STEERING_PREFIX
@@ -22,8 +22,8 @@ from edge.nginx.services import prefix_pattern
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.status import digest_of_prefixes
 from edge.playlists import variables
-from edge.public.connections import idle_timeout_s
-from edge.public.echo import CONNECTION_HEADER, ECHO_PATH
+from edge.public.port.connections import idle_timeout_s
+from edge.public.viewers.echo import CONNECTION_HEADER, ECHO_PATH
 from edge.state.networks import parse_network
 from edge.wire.peer_auth import HEADER as PEER_HEADER
 

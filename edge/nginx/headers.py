@@ -30,9 +30,9 @@ from edge.nginx.protocol import (
     VIEWER_CACHE_CONTROL,
 )
 from edge.playlists.parse import PARSED, Format
-from edge.public.front import Forwarding
-from edge.public.steering import STEERING_HEADER
-from edge.state.revocations import Holder
+from edge.public.port.front import Forwarding
+from edge.public.routing.steering import STEERING_HEADER
+from edge.state.orders.revocations import Holder
 
 # Newer versions of nginx take these responses for failures while they may serve a stale object
 # (ngx_http_upstream_next_errors).

@@ -16,7 +16,7 @@ from typing import NoReturn
 
 from edge.chart_files import NGINX_SCRIPT
 from edge.config import Config
-from edge.decide.sizing import size_nginx
+from edge.config.sizing import size_nginx
 from edge.model import ConfigError
 from edge.net.congestion import use_bbr
 from edge.net.key_files import lock_folder, rewrite_file

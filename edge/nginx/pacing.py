@@ -1,4 +1,4 @@
-"""How nginx paces segments while a bitrate cap applies (`edge.public.pacing`).
+"""How nginx paces segments while a bitrate cap applies (`edge.public.overload.pacing`).
 
 A segment that is filled during a cap is stored with its rate. nginx reads that only in a location of its own, to which
 it moves requests while `CAPPED_FLAG` is set. So no rate outlasts the cap, and other hits cost one cached check.

@@ -17,7 +17,7 @@ from pathlib import Path
 from edge.nginx.flags import FlagFiles
 from edge.nginx.protocol import ANSWER_CACHED_S, REVOKED_FLAG, REVOKING_FLAG
 from edge.nginx.shared_folder import SharedFolder
-from edge.state.revocations import Revocations
+from edge.state.orders.revocations import Revocations
 
 log = logging.getLogger(__name__)
 

@@ -4,7 +4,7 @@ import logging
 import time
 
 from edge.config import Config
-from edge.decide.degradation import RETRY_AFTER_S
+from edge.decide.overload.policy import RETRY_AFTER_S
 from edge.gossip import GossipNode
 from edge.net.tls import PublicTls
 from edge.nginx import protocol
@@ -15,8 +15,8 @@ from edge.nginx.services import ServicesFile
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.status import StubStatus
 from edge.nginx.tickets import TicketFiles
-from edge.public.audience import Audience
 from edge.public.authorization import Authorizer
+from edge.public.overload.audience import Audience
 
 log = logging.getLogger(__name__)
 

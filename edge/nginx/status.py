@@ -11,7 +11,7 @@ from collections.abc import Mapping
 import aiohttp
 
 from edge.config import Config
-from edge.decide.sizing import WORKERS_MAX, NginxSizing
+from edge.config.sizing import WORKERS_MAX, NginxSizing
 from edge.http_client import create_client
 from edge.nginx import modules, protocol
 

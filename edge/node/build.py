@@ -17,11 +17,12 @@ from edge.cache.upstream.origin import Origins
 from edge.config import Config
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable
-from edge.decide import cdn_changes, origin_changes
-from edge.decide.quality import Place
-from edge.decide.reroutes import Reroute
+from edge.decide.orders import cdn_changes, origin_changes
+from edge.decide.routing.reroutes import Reroute
+from edge.decide.viewers.quality import Place
 from edge.gossip import GossipNode
 from edge.http.copied_urls import target_inside
+from edge.http.node_urls import NodeUrls, with_host
 from edge.http.observer import Observer
 from edge.http.services import ServiceIndex
 from edge.http_client import ClientTls
@@ -37,41 +38,40 @@ from edge.nginx.workers.pool import WorkerPool
 from edge.nginx.workers.snapshots import Snapshots
 from edge.nginx.workers.totals import Totals
 from edge.node.cdns import Cdns
-from edge.node.census import CensusTaker
-from edge.node.health import HealthMonitor
 from edge.node.member_queries import MemberQueries
 from edge.node.memory import in_flight_bytes
-from edge.node.operator_changes import stored_changes
+from edge.node.orders.operator_changes import stored_changes
 from edge.node.s3_keys import s3_key_files
 from edge.node.services import Services
-from edge.node.shared_viewers import SharedViewers
-from edge.node.unknown_tracks import UnknownTracks
-from edge.public.audience import Audience
+from edge.node.viewers.census import CensusTaker
+from edge.node.viewers.health import HealthMonitor
+from edge.node.viewers.shared_viewers import SharedViewers
+from edge.node.viewers.unknown_tracks import UnknownTracks
+from edge.public.admission import Sessions
 from edge.public.authorization import Authorizer
-from edge.public.caps import CapEnforcer
-from edge.public.cdns import CdnRedirects
-from edge.public.echo import EchoApi
 from edge.public.editor import Editor
-from edge.public.front import FrontCache
-from edge.public.geo import Locator
-from edge.public.health import HealthMeter
-from edge.public.load_shedding import LoadShedder
-from edge.public.node_urls import NodeUrls, with_host
+from edge.public.origins.peers import FillSources, PeerAuth
+from edge.public.overload.audience import Audience
+from edge.public.overload.caps import CapEnforcer
 from edge.public.parser import RequestParser
-from edge.public.peers import FillSources, PeerAuth
-from edge.public.proxies import Proxies
-from edge.public.quality import QualityMonitor, ViewerPlace
-from edge.public.redirects import Routes
-from edge.public.request_log import RequestLog
-from edge.public.restrictions import PlaceGuard
+from edge.public.port.front import FrontCache
+from edge.public.routing.cdns import CdnRedirects
+from edge.public.routing.redirects import Routes
+from edge.public.routing.shards import steering_policy
+from edge.public.routing.steering import SteeringApi
+from edge.public.routing.zones import CurrentZones
 from edge.public.server import PublicFeatures, PublicServer, Purge
-from edge.public.sessions import Sessions
-from edge.public.shards import steering_policy
-from edge.public.steering import SteeringApi
-from edge.public.zones import CurrentZones
-from edge.state.revocations import Revocations
-from edge.state.token_use import Addresses, merge_addresses
-from edge.state.traffic import Traffic
+from edge.public.shedding import LoadShedder
+from edge.public.viewers.echo import EchoApi
+from edge.public.viewers.geo import Locator
+from edge.public.viewers.health import HealthMeter
+from edge.public.viewers.proxies import Proxies
+from edge.public.viewers.quality import QualityMonitor, ViewerPlace
+from edge.public.viewers.request_log import RequestLog
+from edge.public.viewers.restrictions import PlaceGuard
+from edge.state.orders.revocations import Revocations
+from edge.state.overload.traffic import Traffic
+from edge.state.viewers.token_use import Addresses, merge_addresses
 
 # Importing the modules for signed URLs takes 60 ms, so only nodes that may need them do so.
 if TYPE_CHECKING:

@@ -14,13 +14,13 @@ from yarl import URL
 from edge.config.cdns import Cdn, parse_cdns
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable
-from edge.decide.cdns import CdnSelector, CdnState
+from edge.decide.routing.cdns import CdnSelector, CdnState
 from edge.http_client import create_client
 from edge.model import GossipEvent, UrgentEvent
 from edge.net.file_watcher import CHECK_EVERY_S, FileWatcher
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
-    from edge.public.cdn_tokens import CdnSigner
+    from edge.public.routing.cdn_tokens import CdnSigner
 
 log = logging.getLogger(__name__)
 
@@ -34,7 +34,7 @@ class Cdns:
 
     Args:
         on_event: called when a CDN goes up or down.
-        overlay: applies the changes of operators (`edge.node.cdn_registry`).
+        overlay: applies the changes of operators (`edge.node.routing.cdn_registry`).
     """
 
     def __init__(
@@ -126,6 +126,6 @@ class Cdns:
 
 
 def _read_key(cdn: Cdn, signers: dict[str, CdnSigner]) -> None:
-    from edge.public.cdn_tokens import create_signer  # noqa: PLC0415  # see above
+    from edge.public.routing.cdn_tokens import create_signer  # noqa: PLC0415  # see above
 
     signers[cdn.name] = create_signer(cdn)

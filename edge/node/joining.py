@@ -21,9 +21,9 @@ from edge.model import Address
 from edge.node.build import Serving
 from edge.node.contact import describe_silence
 from edge.node.member_queries import is_serving
-from edge.node.order_store import OrderStore
-from edge.node.revocations import Revoker
-from edge.node.signing_keys import KEYS_QUESTION, NodeKeys, SigningKeys
+from edge.node.orders.revocations import Revoker
+from edge.node.orders.signing_keys import KEYS_QUESTION, NodeKeys, SigningKeys
+from edge.node.orders.store import OrderStore
 from edge.state.view import NodeView
 
 PATIENCE_S = 3.0  # for an answer of a seed

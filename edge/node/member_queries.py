@@ -16,7 +16,7 @@ from edge.http.request import QUESTION_PREFIX, Request
 from edge.http.response import NO_STORE, Response, text_response
 from edge.http_client import ClientTls, create_client
 from edge.model import Member
-from edge.public.peers import PeerAuth
+from edge.public.origins.peers import PeerAuth
 from edge.state.bounded import BoundedDict
 from edge.state.view import ClusterView, NodeView
 from edge.wire.peer_auth import HEADER

@@ -31,7 +31,7 @@ class Services:
         protect: finds out which paths of the services need a token.
         check: raises a ConfigError if new services cannot be used.
         read_also: reads the other tables of the file.
-        overlay: applies the changes of operators (`edge.node.origin_registry`).
+        overlay: applies the changes of operators (`edge.node.origins.registry`).
         s3_key_files: see `edge.node.s3_keys.s3_key_files`.
 
     Raises:

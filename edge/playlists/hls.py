@@ -14,7 +14,7 @@ from typing import Any
 from msgspec import Struct
 from msgspec.structs import asdict
 
-from edge.decide.timelines import SEGMENT_DEFAULT_S, SEGMENT_MIN_S, Timeline
+from edge.decide.origins.timelines import SEGMENT_DEFAULT_S, SEGMENT_MIN_S, Timeline
 
 # Possessive, and only from the beginning of a name: else junk would take quadratic time.
 _ATTRIBUTE = re.compile(r'(?<![A-Z0-9-])([A-Z0-9-]++)\s*+=\s*+("[^"]*"|[^",]*)')

@@ -1,6 +1,6 @@
 """The `Timeline` of a playlist of any kind."""
 
-from edge.decide.timelines import BREAK_MAX_S, SEGMENT_DEFAULT_S, SEGMENT_MIN_S, Timeline
+from edge.decide.origins.timelines import BREAK_MAX_S, SEGMENT_DEFAULT_S, SEGMENT_MIN_S, Timeline
 from edge.playlists.dash import Mpd
 from edge.playlists.dates import unix_time
 from edge.playlists.hls import MediaPlaylist

@@ -5,7 +5,7 @@ from typing import TYPE_CHECKING
 
 from edge.http.request import Request
 from edge.http.response import Response
-from edge.public.restrictions import PlaceGuard
+from edge.public.viewers.restrictions import PlaceGuard
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
     from edge.public.signing.accepted import AcceptedToken

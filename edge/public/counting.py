@@ -7,12 +7,12 @@ from typing import Protocol
 from edge.cache.tracks import Tracks
 from edge.http.request import Client, Request
 from edge.http.response import Response
-from edge.public.finished import Finished
-from edge.public.health import HealthMeter
-from edge.state.players import UNKNOWN_OBJECT, StreamObject
-from edge.state.sent_bytes import SentBytes
-from edge.state.token_use import TokenUse
-from edge.state.viewers import Viewers
+from edge.public.viewers.finished import Finished
+from edge.public.viewers.health import HealthMeter
+from edge.state.viewers.active import Viewers
+from edge.state.viewers.players import UNKNOWN_OBJECT, StreamObject
+from edge.state.viewers.sent_bytes import SentBytes
+from edge.state.viewers.token_use import TokenUse
 
 _FAILED_FROM = 400
 

@@ -9,6 +9,7 @@ from functools import partial
 
 from edge.http.keys import Kind, without_directives
 from edge.http.marks import route_of
+from edge.http.node_urls import NodeUrls, split_url
 from edge.http.request import Request
 from edge.http.response import NO_STORE, Response, Vary
 from edge.model import Member
@@ -19,13 +20,12 @@ from edge.playlists.parse import HLS, Format
 from edge.playlists.steered_hls import Pathway, SteeringInfo, add_hls_steering
 from edge.playlists.steered_mpd import add_mpd_steering, with_base_and_location
 from edge.playlists.uris import Hosts, follows_its_base, has_absolute_uris, map_mpd_bases, map_uris
-from edge.public.ladders import read_ladder
-from edge.public.links import MarkedLinks, add_token, with_field, with_query_token
-from edge.public.node_urls import NodeUrls, split_url
-from edge.public.session_start import BEGIN_SESSIONS, Admission, SessionStart, SteeringPlan
-from edge.public.shards import QUERY, is_reload
-from edge.public.steering import STEERING_HEADER
-from edge.public.uri_tokens import UriTokens
+from edge.public.overload.ladders import read_ladder
+from edge.public.playlists.links import MarkedLinks, add_token, with_field, with_query_token
+from edge.public.playlists.session_start import BEGIN_SESSIONS, Admission, SessionStart, SteeringPlan
+from edge.public.playlists.uri_tokens import UriTokens
+from edge.public.routing.shards import QUERY, is_reload
+from edge.public.routing.steering import STEERING_HEADER
 from edge.state.bounded import BoundedDict
 
 EDITED_MAX_BYTES = 4 * 1024 * 1024  # a longer playlist stays as it is

@@ -15,17 +15,17 @@ from msgspec import Struct
 
 from edge.cache.base import NodeCache
 from edge.cache.segment_names import PATTERNS_MAX
-from edge.decide.new_sessions import SessionQueue
+from edge.decide.overload.session_rate import SessionQueue
 from edge.http.keys import CacheKey, Kind, without_directives
 from edge.http.marks import ROUTE_PATH
 from edge.http.request import QUESTION_PREFIX, READ_METHODS, READY_PATH, STEERING_PREFIX, Client, Request
 from edge.http.response import Response, text_response
 from edge.public.authorization import Authorizer
-from edge.public.caps import CapEnforcer
-from edge.public.echo import ECHO_PATH
-from edge.public.service_headers import set_cors
-from edge.public.shards import is_reload
-from edge.public.sticky import keeps_viewers
+from edge.public.delivery import set_cors
+from edge.public.overload.caps import CapEnforcer
+from edge.public.routing.shards import is_reload
+from edge.public.routing.sticky import keeps_viewers
+from edge.public.viewers.echo import ECHO_PATH
 from edge.state.bounded import BoundedDict
 from edge.state.view import ClusterView
 

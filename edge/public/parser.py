@@ -20,9 +20,9 @@ from edge.http.marks import (
 from edge.http.request import READ_METHODS, Client, Forwarded, Request, client_name
 from edge.http.response import Response, text_response
 from edge.http.services import ServiceIndex
-from edge.public.front import Forwarding
-from edge.public.proxies import Proxies
-from edge.public.service_headers import set_cors
+from edge.public.delivery import set_cors
+from edge.public.port.front import Forwarding
+from edge.public.viewers.proxies import Proxies
 from edge.wire.peer_auth import HEADER as PEER_HEADER
 
 if TYPE_CHECKING:

@@ -1,10 +1,10 @@
 """The public port, and the phases of a request.
 
-GET /v1/route?path=/live/main.m3u8[&zone=Z]   302 to the best node for the viewer, or JSON (`edge.public.redirects`)
+GET /v1/route?path=/live/main.m3u8[&zone=Z]   302 to the best node for the viewer, or JSON (`routing.redirects`)
 GET /v1/route/<path>                          the object, or a 302 to the viewer's zone address or node
-GET /v1/steering/…                            the order of nodes, for players (`edge.public.steering`)
+GET /v1/steering/…                            the order of nodes, for players (`edge.public.routing.steering`)
 GET /v1/ready                                 whether this node should get viewers, for load balancers
-GET /v1/echo                                  how the node sees the caller (`edge.public.echo`)
+GET /v1/echo                                  how the node sees the caller (`edge.public.viewers.echo`)
 GET /<path>                                   the object
 GET /v1/node/…                                answers to other nodes (`edge.node.member_queries`)
 PURGE /<path>                                 purges the object on every node; needs a token of the admin port
@@ -20,7 +20,7 @@ from aiohttp import web
 
 from edge.cache.base import NodeCache
 from edge.cache.cache import EdgeCache
-from edge.decide.new_sessions import SessionQueue
+from edge.decide.overload.session_rate import SessionQueue
 from edge.http import cors
 from edge.http.body import Body
 from edge.http.keys import BadTargetError, Kind
@@ -29,25 +29,25 @@ from edge.http.observer import NO_OBSERVER, Observer
 from edge.http.request import QUESTION_PREFIX, READ_METHODS, READY_PATH, STEERING_PREFIX, Client, Request
 from edge.http.response import Response, text_response
 from edge.net.connections import SERVER
+from edge.public.admission import Sessions
 from edge.public.authorization import Authorizer
-from edge.public.caps import CapEnforcer
 from edge.public.counting import RequestCounter
-from edge.public.echo import ECHO_PATH, EchoApi, with_connection
+from edge.public.delivery import set_cors
 from edge.public.editor import Editor
-from edge.public.finished import Finished
-from edge.public.front import FrontCache
 from edge.public.gate import Gate, GateSnapshot, Outcome, Question
-from edge.public.health import HealthMeter
-from edge.public.load_shedding import LoadShedder
 from edge.public.objects import ObjectPhases, bytes_at_once, log_response
+from edge.public.overload.caps import CapEnforcer
 from edge.public.parser import RequestParser, refuse_target
-from edge.public.redirects import Routes
-from edge.public.request_log import RequestLog
-from edge.public.sending import send, to_web_response
-from edge.public.service_headers import set_cors
-from edge.public.sessions import Sessions
-from edge.public.steering import SteeringApi
-from edge.state.traffic import Traffic
+from edge.public.port.front import FrontCache
+from edge.public.port.sending import send, to_web_response
+from edge.public.routing.redirects import Routes
+from edge.public.routing.steering import SteeringApi
+from edge.public.shedding import LoadShedder
+from edge.public.viewers.echo import ECHO_PATH, EchoApi, with_connection
+from edge.public.viewers.finished import Finished
+from edge.public.viewers.health import HealthMeter
+from edge.public.viewers.request_log import RequestLog
+from edge.state.overload.traffic import Traffic
 
 PURGE = "PURGE"
 

@@ -13,7 +13,7 @@ from edge.cache.disk.workers import BusyError
 from edge.gossip import GossipNode
 from edge.model import ConfigError, Member
 from edge.node.member_queries import MemberQueries
-from edge.node.schedule import Schedule
+from edge.node.orders.schedule import Schedule
 from edge.report.answers import Curves, Overview, read_curves, read_overview, read_scheduled
 from edge.report.draft import Draft
 from edge.report.file import KEPT_DAYS

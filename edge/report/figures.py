@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
 from statistics import fmean
 
-from edge.decide.health import UNREACHABLE
+from edge.decide.viewers.health import UNREACHABLE
 from edge.report.answers import Curves, keep_most_watched, most_watched, stream_id
 from edge.report.pacing import paced
 from edge.report.records import (
@@ -32,7 +32,7 @@ from edge.report.records import (
 )
 from edge.report.schema import Audience, Curve, OtherCdn, Trouble
 from edge.state.bounded import BoundedDict
-from edge.state.usage import OTHER
+from edge.state.viewers.usage import OTHER
 
 STREAMS_LISTED = 100
 STREAMS_PLOTTED = 3

@@ -2,15 +2,16 @@
 
 from collections.abc import Callable
 
-from edge.decide import cdn_changes, origin_changes, override
+from edge.decide.orders import cdn_changes, origin_changes
+from edge.decide.orders import overrides as override
 from edge.gossip import GossipNode
 from edge.model import PURGE_BATCH_MAX, Durable, EventKind
-from edge.node import signing_key_orders
-from edge.node.events import DurableEvents
+from edge.node.orders import signing_key_orders
+from edge.node.orders.events import DurableEvents
 from edge.report.records import Event
 from edge.report.wording import duration
 from edge.state.bounded import BoundedDict
-from edge.state.events import TICK_BITS
+from edge.state.orders.events import TICK_BITS
 
 ORDER = "order"
 PURGE = "purge"

@@ -13,8 +13,8 @@ from edge.gossip import GossipNode
 from edge.model import GossipEvent, UrgentEvent
 from edge.net.text import printable
 from edge.node.build import Serving
-from edge.node.events import DurableEvents
-from edge.node.schedule import Schedule
+from edge.node.orders.events import DurableEvents
+from edge.node.orders.schedule import Schedule
 from edge.report.answers import read_latest_events
 from edge.report.file import ReportFile
 from edge.report.orders import OrderWatch
@@ -22,7 +22,7 @@ from edge.report.pacing import paced
 from edge.report.records import BLOCK_S, SENT, TOTAL, VIEWERS, Event
 from edge.report.sampler import Sampler
 from edge.report.store import RecordStore, Sample
-from edge.state.usage import Usage
+from edge.state.viewers.usage import Usage
 
 SAMPLE_EVERY_S = 1.0
 IDLE_WRITE_EVERY_S = 10.0  # while there is only to note that the node still runs

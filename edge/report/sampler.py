@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from edge.gossip import GossipNode
 from edge.model import Status, generation_of
 from edge.node.build import Serving
-from edge.node.schedule import Schedule
+from edge.node.orders.schedule import Schedule
 from edge.report.records import (
     ALIVE,
     CDN_BYTES,

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator
 
 from msgspec.structs import replace
 
-from edge.decide.monsoon import Mode
+from edge.decide.overload.level import Mode
 from edge.report.orders import ORDER, PURGE
 from edge.report.pacing import paced
 from edge.report.records import Event

@@ -25,45 +25,45 @@ from edge.config import (
 )
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable
-from edge.decide.degradation import DegradationPolicy
-from edge.decide.zone_choice import ZoneChoice
+from edge.decide.overload.policy import DegradationPolicy
+from edge.decide.routing.zone_choice import ZoneChoice
 from edge.dns.explain import explain
 from edge.http.copied_urls import target_inside
 from edge.http.services import ServiceIndex
 from edge.http_client import ClientTls
 from edge.net.bulk import BulkHandler
 from edge.net.lag import LagMeter
-from edge.node.cdn_purges import CdnPurges
-from edge.node.cdn_registry import CdnRegistry
 from edge.node.cdns import Cdns
-from edge.node.events import DurableEvents
-from edge.node.keyring import KeyringManager
 from edge.node.member_queries import MemberQueries
-from edge.node.monsoon import MonsoonRunner
-from edge.node.order_store import NOTHING, OrderStore
-from edge.node.origin_registry import OriginRegistry
-from edge.node.origins import OriginMonitor
-from edge.node.prewarm import Prewarmer
-from edge.node.purges import PurgeRunner
+from edge.node.orders.cdn_purges import CdnPurges
+from edge.node.orders.events import DurableEvents
+from edge.node.orders.keyring import KeyringManager
+from edge.node.orders.purges import PurgeRunner
+from edge.node.orders.revocations import Revoker
+from edge.node.orders.schedule import Schedule
+from edge.node.orders.signing_keys import NodeKeys
+from edge.node.orders.store import NOTHING, OrderStore
+from edge.node.origins.health import OriginMonitor
+from edge.node.origins.prewarm import Prewarmer
+from edge.node.origins.registry import OriginRegistry
+from edge.node.origins.streams import StreamMonitor
+from edge.node.overload.monsoon import MonsoonRunner
 from edge.node.readiness import ReadinessCheck
-from edge.node.revocations import Revoker
-from edge.node.schedule import Schedule
+from edge.node.routing.cdn_registry import CdnRegistry
 from edge.node.services import Services
-from edge.node.shared_tokens import SharedTokens
-from edge.node.signing_keys import NodeKeys
-from edge.node.streams import StreamMonitor
-from edge.public.audience import Audience
-from edge.public.caps import CapEnforcer
-from edge.public.geo import Locator
-from edge.public.load_shedding import LoadShedder
-from edge.public.peers import PeerAuth
-from edge.public.quality import QualityMonitor, ViewerPlace
-from edge.public.redirects import Routes
-from edge.public.sessions import Sessions
+from edge.node.viewers.shared_tokens import SharedTokens
+from edge.public.admission import Sessions
+from edge.public.origins.peers import PeerAuth
+from edge.public.overload.audience import Audience
+from edge.public.overload.caps import CapEnforcer
+from edge.public.routing.redirects import Routes
+from edge.public.shedding import LoadShedder
+from edge.public.viewers.geo import Locator
+from edge.public.viewers.quality import QualityMonitor, ViewerPlace
 from edge.report.draft import Draft
 from edge.report.records import Span
-from edge.state.revocations import Revocations
-from edge.state.traffic import Traffic
+from edge.state.orders.revocations import Revocations
+from edge.state.overload.traffic import Traffic
 from gossip.test_node import Bench
 
 

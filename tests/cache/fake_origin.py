@@ -24,9 +24,9 @@ from edge.http.response import Response
 from edge.http.services import ServiceIndex
 from edge.http_client import ClientTls
 from edge.public.parser import RequestParser
-from edge.public.proxies import Proxies
 from edge.public.server import PublicFeatures, PublicServer
-from edge.state.traffic import Traffic
+from edge.public.viewers.proxies import Proxies
+from edge.state.overload.traffic import Traffic
 from wait import PATIENCE_S
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]

@@ -21,7 +21,7 @@ from cache.fake_origin import (
 )
 from edge.cache.settings import CacheSettings
 from edge.config.origins import OriginServer
-from edge.decide.placement import ORIGIN, FillSource
+from edge.decide.origins.placement import ORIGIN, FillSource
 from edge.http.body import BrokenBodyError
 from edge.wire.peer_auth import HEADER
 

@@ -8,8 +8,8 @@ from aiohttp import web
 
 from cache.fake_origin import ENDED_PLAYLIST, PLAYLIST, SEGMENT, PretendOrigin, ask, edge_cache
 from edge.cache.upstream.sources import Cluster
-from edge.decide.origin_link import Segment
-from edge.decide.placement import ORIGIN, FillSource, Order
+from edge.decide.origins.link import Segment
+from edge.decide.origins.placement import ORIGIN, FillSource, Order
 from edge.http_client import ClientTls
 from edge.wire.peer_auth import HEADER
 from wait import until

@@ -10,7 +10,7 @@ import pytest
 from cache.fake_origin import SEGMENT, cluster_of, create_cache
 from edge.cache.settings import CacheSettings
 from edge.cache.upstream.fetch import CdnLoop, Fetch, UpstreamError
-from edge.decide.placement import ORIGIN, FillSource
+from edge.decide.origins.placement import ORIGIN, FillSource
 from edge.http.services import ServiceIndex
 from edge.wire.peer_auth import HEADER
 

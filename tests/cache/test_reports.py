@@ -7,7 +7,7 @@ import pytest
 from cache.fake_origin import Clock, create_cache
 from edge.cache.reports import add_report, follow, origin_snapshot, take_report
 from edge.cache.settings import CacheSettings
-from edge.decide.origin_link import Segment
+from edge.decide.origins.link import Segment
 
 
 @pytest.fixture

@@ -7,8 +7,8 @@ import pytest
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, ask, cluster_of, create_cache
 from cache.tap import served
 from edge.cache.settings import CacheSettings
-from edge.decide.placement import ORIGIN, FillSource
-from edge.public.request_log import cache_result
+from edge.decide.origins.placement import ORIGIN, FillSource
+from edge.public.viewers.request_log import cache_result
 
 
 @pytest.fixture

@@ -10,7 +10,7 @@ from aiohttp import ClientPayloadError, ClientSession, web
 from cache.fake_origin import SEGMENT, ask, cluster_of, create_cache, edge_cache, public_server
 from cache.tap import Tap, served
 from edge.cache.settings import CacheSettings
-from edge.decide.placement import ORIGIN, FillSource
+from edge.decide.origins.placement import ORIGIN, FillSource
 from wait import until
 
 BODY = random.Random(7).randbytes(300_000)

@@ -6,7 +6,7 @@ from aiohttp import web
 from aiohttp.test_utils import TestServer
 
 from edge.cli.output import clock, date_and_clock
-from edge.decide.stream_moves import Move, Reason
+from edge.decide.origins.moves import Move, Reason
 from programs import run_edge
 
 TOKEN = "a long random token"

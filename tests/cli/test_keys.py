@@ -81,7 +81,7 @@ async def test_key_that_cannot_be_saved_fails(start, monkeypatch):
         raise OSError(errno.ENOSPC, "No space left on device")
 
     monkeypatch.setattr("edge.cli.keys._WAIT_S", 0)
-    monkeypatch.setattr("edge.node.keyring.rewrite_file", full_disk)
+    monkeypatch.setattr("edge.node.orders.keyring.rewrite_file", full_disk)
     edge_keys = await start(["pune"], OLD)
     result = await edge_keys("install", "-")
     assert (result.exit_code, "pune has not saved the change" in result.stderr) == (1, True)

@@ -10,7 +10,7 @@ import pytest
 
 from edge.cli.report import parse_times
 from edge.model import UrgentEvent
-from edge.state.usage import Usage
+from edge.state.viewers.usage import Usage
 from programs import run_edge
 
 NAME = '/"><script>alert(1)</script>[/red]:smile:&amp;.m3u8'

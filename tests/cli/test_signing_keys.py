@@ -9,9 +9,9 @@ import pytest
 
 from cache.fake_origin import SEGMENT
 from edge.config import TOKEN_FIELD
-from edge.node.signing_key_orders import order_key
+from edge.node.orders.signing_key_orders import order_key
 from edge.public.signing.keys import public_part, read_keys
-from edge.state.token_use import WINDOW_S
+from edge.state.viewers.token_use import WINDOW_S
 from http_client import fetch
 from programs import run_edge
 from public.signing.signer import HOST, Signer

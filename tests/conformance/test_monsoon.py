@@ -9,9 +9,10 @@ import pytest
 from aiohttp import ClientError, web
 
 from cache.fake_origin import ENDED_PLAYLIST
-from edge.decide import origin_link, outages
-from edge.decide.signals import Side
-from edge.node import monsoon
+from edge.decide.origins import link as origin_link
+from edge.decide.origins import outages
+from edge.decide.overload.signals import Side
+from edge.node.overload import monsoon
 from http_client import metric_lines
 from nginx.site import caches_of, fills_of
 from running_node import joined

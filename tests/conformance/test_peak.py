@@ -13,7 +13,7 @@ from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
 from programs import run_edge
 from public.signing.signer import HOST, Signer
-from public.test_sessions import HLS, MAIN, MULTIVARIANT
+from public.test_admission import HLS, MAIN, MULTIVARIANT
 from wait import until
 
 DASH = "/live/main.mpd"

@@ -9,11 +9,11 @@ from cache.fake_origin import MEDIA_PLAYLIST, SEGMENT
 from conformance.conftest import BACKENDS
 from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
-from edge.decide.safe_load import Strain
+from edge.decide.overload.capacity import Strain
 from nginx.site import reported, viewers_of
 from nginx.test_faults import signing
 from public.signing.signer import Signer
-from public.test_sessions import HLS, MAIN
+from public.test_admission import HLS, MAIN
 from wait import until
 
 RENDITIONS = ("/live/a/index.m3u8", "/live/b/index.m3u8")

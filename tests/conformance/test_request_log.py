@@ -13,7 +13,7 @@ from conformance.conftest import BACKENDS
 from conformance.paid import INDIA, MAIN, USA, get, paid_settings, segment_for, stored
 from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
-from edge.state.revocations import subscriber_id, token_id
+from edge.state.orders.revocations import subscriber_id, token_id
 from public.signing.signer import Signer
 from wait import until
 

@@ -10,8 +10,8 @@ from conformance.conftest import BACKENDS
 from conformance.paid import MAIN, get, paid_settings, segment_for, stored
 from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
-from edge.state.revocations import token_id
-from edge.state.token_use import CANDIDATES_MAX
+from edge.state.orders.revocations import token_id
+from edge.state.viewers.token_use import CANDIDATES_MAX
 from public.signing.signer import Signer
 from wait import until
 

@@ -11,7 +11,7 @@ import pytest
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT
 from conformance.conftest import BACKENDS, started
 from edge.config import TOKEN_FIELD
-from edge.public.links import add_token
+from edge.public.playlists.links import add_token
 from edge.public.signing.container import claim_for_prefix
 from nginx.site import Site
 from public.signing.signer import HOST, Signer

@@ -21,11 +21,11 @@ from conformance.proxies import SpreadingProxy
 from conformance.test_peak import SETTINGS as PEAK
 from conformance.test_peak import MockAudience
 from edge.config import TOKEN_FIELD
-from edge.decide.zone_address import address_name
+from edge.decide.routing.zone_address import address_name
 from http_client import fetch
 from nginx.site import Site, nodes_for_viewers
 from public.signing.signer import HOST, Signer
-from public.test_sessions import HIGH, HLS, LOW, MAIN, MEDIA, MULTIVARIANT
+from public.test_admission import HIGH, HLS, LOW, MAIN, MEDIA, MULTIVARIANT
 from wait import until
 
 pytestmark = pytest.mark.parametrize("backend", BACKENDS)

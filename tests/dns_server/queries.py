@@ -5,14 +5,14 @@ import dns.message
 
 from decide.views import view, zone_node
 from edge.config import DnsConfig, RoutingConfig
-from edge.decide.host_names import host_names
-from edge.decide.sites import Sites
-from edge.decide.zone_choice import sum_zones
+from edge.decide.routing.host_names import host_names
+from edge.decide.routing.zone_choice import sum_zones
+from edge.decide.viewers.sites import Sites
 from edge.dns.clients import packed
 from edge.dns.http3 import http3_endpoints
 from edge.dns.records import static_records
 from edge.dns.responder import Responder, Snapshot
-from edge.public.geo import Locator
+from edge.public.viewers.geo import Locator
 
 DOMAIN = "cdn.example.com"
 CONFIG = DnsConfig(domain="CDN.example.com.", servers=("192.0.2.1", "2001:db8::53"), records_file="records")

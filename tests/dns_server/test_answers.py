@@ -27,7 +27,7 @@ from dns_server.queries import (
     texts,
     three_zones,
 )
-from edge.decide.reroutes import Phase, Reroute, Target
+from edge.decide.routing.reroutes import Phase, Reroute, Target
 from edge.dns.records import static_records
 from edge.dns.zone_file import read_zone_file
 from edge.model import NODE_IPS_TAG, ZONE_URL_TAG, ConfigError, Status

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from edge.decide.routing import Place
-from edge.decide.zone_choice import ZoneChoice, sum_zones
+from edge.decide.routing.zone_choice import ZoneChoice, sum_zones
 from edge.model import ZONE_IPS_TAG, Address
 from virtual_network import Network, load, member
 

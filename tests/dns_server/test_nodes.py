@@ -152,7 +152,7 @@ async def test_changed_files_count_and_a_wrong_one_does_not(zones, tmp_path, htt
 
 async def test_a_server_whose_main_process_hangs_leaves_queries_to_the_others(zones, monkeypatch):
     await zones.start("delhi")
-    monkeypatch.setattr("edge.public.zones._VIEW_AGES", 300)  # no snapshot for 15 s
+    monkeypatch.setattr("edge.public.routing.zones._VIEW_AGES", 300)  # no snapshot for 15 s
     await asyncio.sleep(11)
     assert (await zones.ask()).rcode() == dns.rcode.SERVFAIL
     await asyncio.sleep(5)

@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
-from edge.decide.playlist_watch import RETURN_S
-from edge.decide.stream_moves import MOVE_TTL_S
+from edge.decide.origins.moves import MOVE_TTL_S
+from edge.decide.origins.playlist_watch import RETURN_S
 from encoders.conftest import origins_of
 from encoders.packager import SEGMENT_S
 from encoders.test_moves import moves_of

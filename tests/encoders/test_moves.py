@@ -6,9 +6,9 @@ import time
 
 import pytest
 
-from edge.decide.playlist_watch import GIVE_UP_TARGETS, RETURN_S
+from edge.decide.origins.moves import KEY_PREFIX, MOVE_TTL_S
+from edge.decide.origins.playlist_watch import GIVE_UP_TARGETS, RETURN_S
 from edge.decide.rendezvous import rank_nodes
-from edge.decide.stream_moves import KEY_PREFIX, MOVE_TTL_S
 from encoders.conftest import origins_of
 from encoders.packager import RENDITIONS, SEGMENT_S, iso
 from http_client import fetch

@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from edge.decide.playlist_watch import CHECK_MAX_S
+from edge.decide.origins.playlist_watch import CHECK_MAX_S
 from encoders.conftest import origins_of
 from encoders.packager import RENDITIONS, SEGMENT_S
 

@@ -7,8 +7,8 @@ import time
 
 import pytest
 
-from edge.decide.prewarm import READY_S
-from edge.state.traffic import STARTS_END_S
+from edge.decide.origins.prewarm import READY_S
+from edge.state.overload.traffic import STARTS_END_S
 from encoders.conftest import origins_of
 from encoders.packager import SEGMENT_S
 from http_client import fetch

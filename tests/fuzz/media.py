@@ -42,8 +42,8 @@ from edge.playlists.representations import read_live_mpd
 from edge.playlists.steered_hls import Pathway, SteeringInfo, add_hls_steering
 from edge.playlists.steered_mpd import add_mpd_steering
 from edge.playlists.uris import Hosts, map_uris
-from edge.public.ladders import VariantIndex, read_ladder
-from edge.public.links import add_token
+from edge.public.overload.ladders import VariantIndex, read_ladder
+from edge.public.playlists.links import add_token
 from fuzz.target import SCRATCH, Target, check
 
 _SETTINGS = CacheSettings(origin="http://127.0.0.1:1")

@@ -7,19 +7,21 @@ from edge.config import Config, RoutingConfig, SigningConfig, Source, load
 from edge.config.origin_headers import parse_origin_headers
 from edge.config.s3_keys import parse_s3_keys
 from edge.config.services import parse_services
-from edge.decide import announced as schedule
-from edge.decide import cdn_changes, origin_changes, override, scheduled
-from edge.decide.places import parse_places
+from edge.decide.orders import announced as schedule
+from edge.decide.orders import cdn_changes, origin_changes
+from edge.decide.orders import overrides as override
+from edge.decide.orders import schedule as scheduled
+from edge.decide.viewers.places import parse_places
 from edge.http.cmcd import SESSION_MAX, cmcd_argument, parse, session_id
 from edge.model import ConfigError, Durable, EventKind
 from edge.nginx.access_log import AccessLog
 from edge.nginx.workers.counting import LogCounter
-from edge.public.geo import Locator
-from edge.public.quality import Sampler
-from edge.public.redirects import BadRouteRequestError, mark_as_moved, parse_route_request
+from edge.public.routing.redirects import BadRouteRequestError, mark_as_moved, parse_route_request
 from edge.public.signing.container import ContainerError, claim_for_prefix, parse_container
 from edge.public.signing.keys import Key, read_keys
 from edge.public.signing.token import TokenError, create_token, verify_token
+from edge.public.viewers.geo import Locator
+from edge.public.viewers.quality import Sampler
 from fuzz.target import SCRATCH, Target, check
 from loadtest.load.scenario.load import FOLDER
 from loadtest.load.scenario.load import parse as parse_scenario

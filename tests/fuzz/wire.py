@@ -22,7 +22,7 @@ from edge.model import (
     Status,
     incarnation_of,
 )
-from edge.state.purges import SavedPurges
+from edge.state.orders.purges import SavedPurges
 from edge.wire import bulk, key_commands, messages, peer_auth
 from edge.wire.compress import default_compressor
 from edge.wire.errors import DecodeError

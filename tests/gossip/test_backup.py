@@ -5,7 +5,7 @@ import pytest
 from edge.config import GossipConfig
 from edge.gossip.purges import Order
 from edge.model import HARD, EventKind, Load, Status
-from edge.state.purges import SavedPurges
+from edge.state.orders.purges import SavedPurges
 from edge.wire.compress import default_compressor
 from edge.wire.errors import Drop
 from edge.wire.frame import Encryptor

@@ -14,7 +14,7 @@ from edge.gossip.trust.load_checks import (
 from edge.gossip.trust.reputation import Fault
 from edge.model import REPORT_STEPS_PER_S, Load
 from edge.state.reports import Report
-from edge.state.viewers import Viewers
+from edge.state.viewers.active import Viewers
 
 MEDIAN = 1000
 

@@ -8,8 +8,8 @@ from edge.gossip.outbox import MESSAGE_MAX_BYTES
 from edge.gossip.purge_events import event_key
 from edge.gossip.purges import Order
 from edge.model import HARD, PURGE_MAX_BYTES, SOFT, Address, PurgeRecord
-from edge.state import purges as state
-from edge.state.purges import SavedPurges
+from edge.state.orders import purges as state
+from edge.state.orders.purges import SavedPurges
 from edge.wire import messages
 from edge.wire.purges import encode_purge
 from virtual_network import GENERATION, Network, load, member

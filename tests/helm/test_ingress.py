@@ -2,7 +2,7 @@
 
 import pytest
 
-from edge.public.proxies import Proxies
+from edge.public.viewers.proxies import Proxies
 from helm.render import CUSTOM, Where, documented_values, merged, render
 
 RECOMMENDED = documented_values("production.yaml")

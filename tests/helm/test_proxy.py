@@ -8,7 +8,7 @@ from contextlib import ExitStack, closing, suppress
 import pytest
 
 from edge.demo.reserved_ports import reserve_ports
-from edge.public.echo import ECHO_PATH
+from edge.public.viewers.echo import ECHO_PATH
 from helm.proxy import start_proxy
 from helm.render import OLDEST, Where, documented_values, example, merged, pod_spec, render
 from helm.validate import restricted_violations

@@ -5,7 +5,7 @@ import math
 import helm_python
 import pytest
 
-from edge.decide.sizing import Machine, capacity_warning, size_nginx
+from edge.config.sizing import Machine, capacity_warning, size_nginx
 from helm.render import render
 from loadtest.checks.bench.sizing import scaled_viewers, stored_values
 

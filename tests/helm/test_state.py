@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from edge.decide.origin_changes import parse_change
+from edge.decide.orders.origin_changes import parse_change
 from edge.kubernetes.orders_format import decode_orders, encode_orders
 from helm.render import CHART, mounts, render
 

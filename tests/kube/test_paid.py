@@ -5,7 +5,7 @@ import json
 import pytest
 
 from certificates import Authority
-from edge.state.revocations import subscriber_id
+from edge.state.orders.revocations import subscriber_id
 from helm.render import documented_values, merged
 from kube.commands import kubectl, until
 from kube.releases import SMALL, Release

@@ -12,8 +12,8 @@ from edge.kubernetes import orders, orders_format
 from edge.kubernetes.orders_format import DATA_KEY, decode_orders, encode_orders, within_limits
 from edge.kubernetes.platform import AttachedNode, connect_kubernetes
 from edge.model import Durable, EventKind
-from edge.state.events import EventLog
-from edge.state.revocations import NO_END, Revocation, Revocations
+from edge.state.orders.events import EventLog
+from edge.state.orders.revocations import NO_END, Revocation, Revocations
 from kubernetes_api.conftest import settings
 from kubernetes_api.fake_apiserver import CONFIG_MAP
 from wait import until

@@ -8,7 +8,7 @@ from aiohttp import web
 
 from edge.admin.routes import RULES
 from edge.admin.tokens import metrics_token
-from edge.state.traffic import CLIENTS_MIN
+from edge.state.overload.traffic import CLIENTS_MIN
 from http_client import fetch
 from programs import run_edge
 from wait import until

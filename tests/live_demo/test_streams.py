@@ -1,6 +1,6 @@
 """The live page says which streams are stuck or moved, and which viewers are rerouted."""
 
-from edge.decide.reroutes import Reroute, Target
+from edge.decide.routing.reroutes import Reroute, Target
 from live_demo.browser import block_stream
 from live_demo.page_checks import overflowing_elements
 from needs import CHROMIUM, needs

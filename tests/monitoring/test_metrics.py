@@ -32,7 +32,7 @@ LABELS = {
     "cluster": "one series",
     "code": "2xx to 5xx, or the response codes of DNS",
     "content": "the kinds of files that a node reads again",
-    "kind": "what is short: edge.decide.shortages.Kind; or four parts of the records for reports",
+    "kind": "what is short: edge.decide.overload.shortages.Kind; or four parts of the records for reports",
     "event": "scheduled events: SCHEDULED_MAX",
     "format": "hls or dash",
     "isp": "the node's own, or one of PLACES_SHOWN",

@@ -21,7 +21,7 @@ from edge.gossip.node import Identity
 from edge.model import Durable, EventKind, Member, Status
 from edge.net import bulk
 from edge.net.bulk import BulkClient, BulkHandler
-from edge.state.events import TICK_BITS
+from edge.state.orders.events import TICK_BITS
 from edge.wire.bulk import FRAME_MAX_BYTES, LENGTH
 from edge.wire.keys import KeyRing
 from gossip.test_node import Bench

@@ -12,8 +12,8 @@ from edge.admin.port import AdminPort
 from edge.config import AdminConfig
 from edge.net.event_loop import EventLoop
 from edge.net.listener import RETRY_S, accept_connections
-from edge.public.agent import serve_agent
-from edge.public.connections import ViewerConnections
+from edge.public.port.connections import ViewerConnections
+from edge.public.routing.agent import serve_agent
 
 TURNS = range(8)  # by the last of them, the connection is open
 

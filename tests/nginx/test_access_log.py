@@ -10,8 +10,8 @@ from edge.nginx import access_log
 from edge.nginx.access_log import AccessLog, LogLine
 from edge.nginx.workers import counting
 from edge.nginx.workers.counting import LogCounter
-from edge.public.geo import Locator
-from edge.public.quality import Sampler
+from edge.public.viewers.geo import Locator
+from edge.public.viewers.quality import Sampler
 
 SEGMENT = "/live/v240/7.m4s"
 

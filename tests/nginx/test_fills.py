@@ -39,7 +39,7 @@ from nginx.site import (
 from nginx.test_faults import signing
 from nginx.test_steering import MPD
 from public.signing.signer import Signer
-from public.test_sessions import HLS, MAIN, MULTIVARIANT
+from public.test_admission import HLS, MAIN, MULTIVARIANT
 from tracing.conftest import collector  # noqa: F401
 from wait import PATIENCE_S, until
 

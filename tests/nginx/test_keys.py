@@ -14,7 +14,7 @@ from edge.http.services import ServiceIndex
 from edge.nginx.keys import Fill, cache_file_name, is_unambiguous, nginx_key, node_key, query_patterns
 from edge.nginx.shared_folder import SharedFolder
 from edge.public.parser import RequestParser
-from edge.public.proxies import Proxies
+from edge.public.viewers.proxies import Proxies
 
 
 def test_key_is_the_decoded_path_and_the_query():

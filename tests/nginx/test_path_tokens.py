@@ -13,7 +13,7 @@ from edge.config import TOKEN_FIELD
 from edge.config.signing import KeysFile
 from edge.nginx import revoked
 from edge.public.signing.container import claim_for_prefix
-from edge.state.revocations import subscriber_id
+from edge.state.orders.revocations import subscriber_id
 from needs import needs
 from nginx.conftest import MEDIA
 from nginx.site import Site, backend, reported, total

@@ -4,7 +4,7 @@ import time
 import orjson
 import pytest
 
-from edge.decide.reroutes import Phase, Reroute, Target
+from edge.decide.routing.reroutes import Phase, Reroute, Target
 from needs import needs
 from nginx.site import (
     backend,

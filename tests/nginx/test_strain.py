@@ -9,15 +9,15 @@ from types import SimpleNamespace
 
 import pytest
 
-from edge.decide.safe_load import Strain
-from edge.decide.sizing import NginxSizing
+from edge.config.sizing import NginxSizing
+from edge.decide.overload.capacity import Strain
 from edge.net.machine import cores_limit
 from edge.net.processor import ProcessorMeter, Usage, read_processes
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.strain import StrainMeter
 from needs import needs
 from nginx.site import backend
-from public.test_sessions import HLS, MAIN, MULTIVARIANT
+from public.test_admission import HLS, MAIN, MULTIVARIANT
 from wait import until
 
 

@@ -10,12 +10,12 @@ import pytest
 
 from cache.fake_origin import ENDED_PLAYLIST, MEDIA_PLAYLIST, PLAYLIST, SEGMENT
 from edge.cache.purge import Purge
-from edge.decide.sizing import Machine
+from edge.config.sizing import Machine
 from edge.nginx.config import render
 from needs import needs
 from nginx.conftest import MEDIA
 from nginx.site import Site, backend, nodes_for_viewers, reported, total, workers_of
-from public.test_sessions import HLS, MAIN, MULTIVARIANT
+from public.test_admission import HLS, MAIN, MULTIVARIANT
 from wait import until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]

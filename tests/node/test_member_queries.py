@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from edge.decide.census import EVERY_S
+from edge.decide.viewers.census import EVERY_S
 from edge.node import member_queries
 from wait import until
 

@@ -16,9 +16,9 @@ from cache.large_files import LargeFile
 from conformance.paid import paid_settings
 from edge.app import Node
 from edge.config.signing import KeysFile
-from edge.public.request_log import cache_result
 from edge.public.signing.container import claim_for_prefix
-from edge.state.viewers import Viewers
+from edge.public.viewers.request_log import cache_result
+from edge.state.viewers.active import Viewers
 from http_client import fetch
 from nginx.site import Site, flags_seen, nodes_for_viewers, workers_know_of_full_volume
 from parity.table import FILM_BYTES, SERVICES, SITE

@@ -6,8 +6,8 @@ from conformance.zone import started_zone
 from live_demo.browser import wait_for
 from manual.pages import blocks
 from needs import CHROMIUM, needs
+from node.routing.test_beside_a_cdn import GO_BACK, follow
 from players.browser import library_of
-from test_beside_a_cdn import GO_BACK, follow
 
 pytestmark = [pytest.mark.nightly, needs("ffmpeg", "nginx", CHROMIUM)]
 

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from edge.playlists.multivariant import Variant, allowed_uris, parse_variants, remove_variants
 from edge.playlists.parse import Format, format_of
-from edge.public.ladders import PLAYLISTS_MAX, VariantIndex, read_ladder
+from edge.public.overload.ladders import PLAYLISTS_MAX, VariantIndex, read_ladder
 
 TEXT = """#EXTM3U
 #EXT-X-VERSION:7

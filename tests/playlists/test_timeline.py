@@ -5,7 +5,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from edge.decide.timelines import Version, compare
+from edge.decide.origins.timelines import Version, compare
 from edge.playlists.dates import unix_time
 from edge.playlists.mpd_timeline import due_uris
 from edge.playlists.parse import parse_playlist

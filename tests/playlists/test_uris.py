@@ -5,7 +5,7 @@ import pytest
 from edge.playlists.origin_uris import OriginUris
 from edge.playlists.parse import format_of
 from edge.playlists.uris import Hosts
-from edge.public.links import add_token
+from edge.public.playlists.links import add_token
 
 TOKEN = "head.claims.signature"
 SIGNED = f"URISigningPackage={TOKEN}"

@@ -19,8 +19,8 @@ from cache.fake_origin import (
 from decide.views import node, view
 from edge.config import RoutingConfig
 from edge.model import Status
-from edge.public.redirects import Routes
-from edge.state.traffic import Traffic
+from edge.public.routing.redirects import Routes
+from edge.state.overload.traffic import Traffic
 
 
 def node_of_zone(zone, status=Status.ALIVE):

@@ -26,7 +26,7 @@ from edge.report.records import (
     encode,
     pack,
 )
-from edge.state.usage import Usage
+from edge.state.viewers.usage import Usage
 from running_node import joined
 
 MIB = 2**20

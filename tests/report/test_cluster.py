@@ -8,9 +8,9 @@ import pytest
 
 from edge.gossip import GossipNode
 from edge.model import PlaceHealth, ViewerHealth
-from edge.node.health import HealthMonitor
+from edge.node.viewers.health import HealthMonitor
 from edge.report.schema import Report
-from edge.state.usage import OTHER, Usage
+from edge.state.viewers.usage import OTHER, Usage
 from running_node import joined
 
 MAIN = "/live/main.m3u8"

@@ -14,9 +14,9 @@ import aiohttp
 
 from cache.fake_origin import PretendOrigin
 from edge.cache.purge import Purge
-from edge.decide.reroutes import Phase, Reroute, Target
+from edge.decide.routing.reroutes import Phase, Reroute, Target
 from edge.public.signing.keys import new_key, public_part
-from edge.state.usage import Usage
+from edge.state.viewers.usage import Usage
 from public.signing.logins import Akamai
 from running_node import Running
 from surface.origin import PLAYLISTS

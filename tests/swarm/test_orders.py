@@ -7,7 +7,7 @@ import pytest
 from edge.gossip.joiner import Joiner
 from edge.gossip.purges import PENDING_MAX, Order
 from edge.model import HARD
-from edge.state.purges import SavedPurges
+from edge.state.orders.purges import SavedPurges
 from loadtest.checks.swarm.command import Run
 from loadtest.checks.swarm.generate import random_scenario
 from loadtest.checks.swarm.scenario import (

@@ -7,7 +7,7 @@ import pytest
 
 from cache.fake_origin import SEGMENT
 from cache.tap import Tap
-from edge.decide.placement import ORIGIN, fill_sources
+from edge.decide.origins.placement import ORIGIN, fill_sources
 from edge.net.logs import JsonFormatter
 from wait import until
 

@@ -1,4 +1,4 @@
-"""Measures how fast live segments arrive, and does what `edge.decide.origin_link` says about a thin link."""
+"""Measures how fast live segments arrive, and does what `edge.decide.origins.link` says about a thin link."""
 
 import asyncio
 import time
@@ -7,7 +7,7 @@ from contextlib import ExitStack, suppress
 from typing import Any, NamedTuple, Protocol
 
 from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamResponse
-from edge.decide.origin_link import FAST, LATE, SLOW, OriginLink, Segment, is_slow_start
+from edge.decide.origins.link import FAST, LATE, SLOW, OriginLink, Segment, is_slow_start
 from edge.http.body import ArrivingBody
 
 _CHECKS = 8  # of a slow segment, within its duration

@@ -1,4 +1,4 @@
-"""Requests to the origins of each service, with few retries. `edge.decide.origins` chooses among them."""
+"""Requests to the origins of each service, with few retries. `edge.decide.origins.choice` chooses among them."""
 
 import asyncio
 import math
@@ -19,7 +19,7 @@ from edge.cache.upstream.fetch import MISSING, Failure, Fetch, UpstreamError, Up
 from edge.config.origins import OriginServer
 from edge.config.s3_keys import S3Keys
 from edge.config.services import Service, ServiceTable, service_origins
-from edge.decide.origins import OriginPool, OriginState
+from edge.decide.origins.choice import OriginPool, OriginState
 from edge.http.body import ArrivingBody
 from edge.http.keys import MEDIA
 from edge.http.response import Completeness

@@ -8,10 +8,10 @@ from typing import Any
 from edge.cache.upstream.fetch import DELIVERED, GONE, Fetch, UpstreamError, UpstreamResponse
 from edge.cache.upstream.origin import Origin
 from edge.cache.upstream.streams import REOPEN_EVERY_S, Streams
-from edge.decide.playlist_watch import PlaylistWatch
-from edge.decide.sightings import NewestSegment
-from edge.decide.stream_moves import Reason
-from edge.decide.timelines import Timeline
+from edge.decide.origins.moves import Reason
+from edge.decide.origins.playlist_watch import PlaylistWatch
+from edge.decide.origins.sightings import NewestSegment
+from edge.decide.origins.timelines import Timeline
 from edge.http.fields import parse_http_date
 from edge.http.keys import CacheKey, linked_target, path_of
 from edge.http.services import ServiceIndex

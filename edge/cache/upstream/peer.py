@@ -34,7 +34,7 @@ from edge.cache.upstream.fetch import (
 from edge.cache.upstream.lost_nodes import unless_lost
 from edge.cache.upstream.origin import Origins
 from edge.config.services import Service
-from edge.decide.placement import FillSource
+from edge.decide.origins.placement import FillSource
 from edge.http.body import ArrivingBody
 from edge.http.response import Completeness, StoredResponse
 from edge.http_client import ClientTls

@@ -1,4 +1,4 @@
-"""Fetches a playlist from the origin at which its stream advances. `edge.decide.playlist_watch` says which that is."""
+"""Fetches a playlist from the origin at which its stream advances (`edge.decide.origins.playlist_watch`)."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
@@ -20,8 +20,8 @@ from edge.cache.upstream.fetch import (
 from edge.cache.upstream.origin import Origin
 from edge.cache.upstream.own_requests import OwnRequests
 from edge.cache.upstream.streams import Streams
-from edge.decide.playlist_watch import PlaylistWatch
-from edge.decide.stream_moves import Reason
+from edge.decide.origins.moves import Reason
+from edge.decide.origins.playlist_watch import PlaylistWatch
 from edge.http.fields import unmodified_s
 from edge.http.keys import MEDIA, CacheKey, wanted_segment, without_directives
 from edge.http.response import Completeness

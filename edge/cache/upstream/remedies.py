@@ -4,9 +4,9 @@ from edge.cache.settings import StalePolicy
 from edge.cache.upstream.links import OriginLinks, Playlists
 from edge.cache.upstream.streams import Streams
 from edge.config import MonsoonConfig
-from edge.decide.degradation import DegradationPolicy
-from edge.decide.outages import Outages
-from edge.decide.placement import Order
+from edge.decide.origins.outages import Outages
+from edge.decide.origins.placement import Order
+from edge.decide.overload.policy import DegradationPolicy
 from edge.http.keys import CacheKey, Kind
 
 _ORIGIN_TIMEOUT_S = 0.3  # if a stale object can be served instead

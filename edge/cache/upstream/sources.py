@@ -1,6 +1,6 @@
 """Asks the owner of an object, then other sources. If one is slow, the next is asked as well.
 
-`edge.decide.placement` says which nodes to ask, and when to ask the origin.
+`edge.decide.origins.placement` says which nodes to ask, and when to ask the origin.
 """
 
 import asyncio
@@ -23,10 +23,10 @@ from edge.cache.upstream.peer import Peers, is_stale_copy
 from edge.cache.upstream.playlists import PlaylistFetcher
 from edge.cache.upstream.remedies import Remedies
 from edge.cache.upstream.streams import Streams
-from edge.decide.origins import OriginPool
-from edge.decide.outages import WINDOW_S
-from edge.decide.placement import FillSource, Order
-from edge.decide.source_health import ORIGIN, SourceHealth
+from edge.decide.origins.choice import OriginPool
+from edge.decide.origins.outages import WINDOW_S
+from edge.decide.origins.placement import FillSource, Order
+from edge.decide.origins.source_health import ORIGIN, SourceHealth
 from edge.http.body import ArrivingBody
 from edge.http.keys import without_directives
 from edge.http_client import ClientTls

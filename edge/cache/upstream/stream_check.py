@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from edge.cache.upstream.origin import Origin
 from edge.cache.upstream.own_requests import Answer, OwnRequests
 from edge.cache.upstream.streams import Streams
-from edge.decide.stream_checks import CHECK_MAX_S, MEANINGS, AtOrigin, State, StreamCheck
-from edge.decide.stream_moves import Reason
-from edge.decide.timelines import PAUSE_TARGETS, Timeline, has_advanced, is_aligned
+from edge.decide.origins.moves import Reason
+from edge.decide.origins.stream_checks import CHECK_MAX_S, MEANINGS, AtOrigin, State, StreamCheck
+from edge.decide.origins.timelines import PAUSE_TARGETS, Timeline, has_advanced, is_aligned
 from edge.http.keys import linked_target, path_of
 from edge.playlists.dash import Mpd
 from edge.playlists.hls import MediaPlaylist, MultivariantPlaylist

@@ -16,10 +16,10 @@ from edge.cache.segment_names import PATTERNS_MAX, find_media, media_names, spli
 from edge.cache.tracks import Tracks
 from edge.cache.upstream.fetch import GONE, NO_SOURCE, Failure, Fetch, Source, UpstreamResponse
 from edge.cache.upstream.peer import is_stale_copy
-from edge.decide.origins import OriginPool
-from edge.decide.playlist_watch import PlaylistWatch
-from edge.decide.sightings import Stuck
-from edge.decide.stream_moves import MOVE_TTL_S, Choice, Move, Reason
+from edge.decide.origins.choice import OriginPool
+from edge.decide.origins.moves import MOVE_TTL_S, Choice, Move, Reason
+from edge.decide.origins.playlist_watch import PlaylistWatch
+from edge.decide.origins.sightings import Stuck
 from edge.http.keys import CacheKey, Kind, linked_target, path_of, wanted_segment, without_directives
 from edge.model import ConfigError
 from edge.playlists.dash import Mpd

@@ -21,7 +21,7 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 from zlib import crc32
 
-from edge.decide.degradation import RESTRICTED_LEVEL, RESTRICTED_LOAD_MAX
+from edge.decide.overload.policy import RESTRICTED_LEVEL, RESTRICTED_LOAD_MAX
 from edge.decide.rendezvous import MASK, multiplier
 from edge.decide.routing.policy import (
     BUSY_MARGIN,

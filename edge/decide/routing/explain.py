@@ -2,7 +2,7 @@
 
 import math
 
-from edge.decide.degradation import RESTRICTED_LOAD_MAX, is_last_resort, last_resort_reason
+from edge.decide.overload.policy import RESTRICTED_LOAD_MAX, is_last_resort, last_resort_reason
 from edge.decide.routing.candidates import Candidates, Choice
 from edge.decide.routing.query import Candidate, Explanation, RouteQuery
 from edge.decide.routing.table import RoutingTable

@@ -3,7 +3,7 @@
 import math
 from collections.abc import Mapping
 
-from edge.decide.degradation import is_last_resort
+from edge.decide.overload.policy import is_last_resort
 from edge.decide.routing.candidates import Candidates, Choice
 from edge.decide.routing.policy import RoutingPolicy
 from edge.decide.routing.query import RouteAnswer, RouteQuery

@@ -1,6 +1,7 @@
 """Checks whether a node's load reports are possible, given its earlier reports and the capacity of the other nodes.
 
-A viewer counts for ten seconds after its last request (`edge.state.viewers`). So viewers that were gained between two
+A viewer counts for ten seconds after its last request (`edge.state.viewers.active`).
+So viewers that were gained between two
 reports must still be in any report of the next seconds; a node whose count drops earlier does not count viewers.
 """
 

@@ -16,11 +16,11 @@ from edge.nginx.workers.counting import LogCounter
 from edge.nginx.workers.counts import move_by_label
 from edge.nginx.workers.messages import Report, Rules, Setup
 from edge.public.authorization import Authorizer
-from edge.public.geo import Locator
-from edge.public.restrictions import PlaceGuard
 from edge.public.signing.guard import TokenGuard
 from edge.public.signing.uris import SignedUris
 from edge.public.signing.verifier import Verifiers
+from edge.public.viewers.geo import Locator
+from edge.public.viewers.restrictions import PlaceGuard
 
 
 class WorkerAccess:

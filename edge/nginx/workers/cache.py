@@ -16,7 +16,7 @@ from edge.cache.reports import follow, take_report
 from edge.cache.upstream.client import UpstreamClient
 from edge.cache.upstream.origin import Origins
 from edge.cache.upstream.streams import Moved
-from edge.decide.sightings import Stuck
+from edge.decide.origins.sightings import Stuck
 from edge.http.observer import Observer
 from edge.http.services import ServiceIndex
 from edge.http_client import ClientTls
@@ -35,9 +35,9 @@ from edge.nginx.workers.messages import (
     Update,
     Watched,
 )
-from edge.public.caps import CapEnforcer
-from edge.public.health import SURVEY_EVERY_S
-from edge.public.peers import FillSources, PeerAuth
+from edge.public.origins.peers import FillSources, PeerAuth
+from edge.public.overload.caps import CapEnforcer
+from edge.public.viewers.health import SURVEY_EVERY_S
 from edge.state.view import ClusterView
 from edge.wire.keys import KeyRing
 

@@ -16,9 +16,9 @@ from edge.cache.tracks import Link
 from edge.cache.upstream.fetch import Failure
 from edge.cache.upstream.origin import Origins
 from edge.config import Config
-from edge.decide.origin_link import LinkReport
-from edge.decide.sightings import Stuck
-from edge.decide.stream_checks import CHECK_MAX_S, StreamCheck
+from edge.decide.origins.link import LinkReport
+from edge.decide.origins.sightings import Stuck
+from edge.decide.origins.stream_checks import CHECK_MAX_S, StreamCheck
 from edge.nginx.folders import worker_of
 from edge.nginx.workers.messages import (
     CheckStream,

@@ -22,7 +22,7 @@ from edge.nginx.workers.counts import Counts
 from edge.nginx.workers.leases import MOMENT_S
 from edge.nginx.workers.replies import NoReply, RelayedBody, Reply
 from edge.nginx.workers.transaction import Transaction
-from edge.public.geo import Locator
+from edge.public.viewers.geo import Locator
 from edge.state.bounded import BoundedDict
 
 BODIES_MAX_BYTES = 64 * 1024 * 1024  # that are kept for followers; slow recordings can take only half

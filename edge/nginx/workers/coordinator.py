@@ -36,10 +36,10 @@ from edge.nginx.workers.messages import (
 from edge.nginx.workers.snapshots import Snapshots
 from edge.nginx.workers.totals import Totals
 from edge.nginx.workers.volume import Volume
-from edge.public.front import Decider
 from edge.public.gate import Outcome
 from edge.public.objects import log_response
-from edge.public.session_start import Admission, Admit
+from edge.public.playlists.session_start import Admission, Admit
+from edge.public.port.front import Decider
 
 
 @dataclass(slots=True, kw_only=True)

@@ -18,16 +18,16 @@ from edge.nginx.services import NO_SERVICE
 from edge.nginx.workers.counts import Counts
 from edge.nginx.workers.messages import Report
 from edge.public.counting import RequestCounter
-from edge.public.finished import Finished
-from edge.public.geo import Locator
-from edge.public.health import SURVEY_EVERY_S, HealthMeter, Survey
-from edge.public.quality import Sampler, sample_of
-from edge.public.request_log import RequestLog
-from edge.state.players import StreamObject
-from edge.state.sent_bytes import SentBytes
-from edge.state.token_use import TokenUse
-from edge.state.traffic import CLIENTS_MIN, Batch
-from edge.state.viewers import Sampling, Viewers, ViewerSample
+from edge.public.viewers.finished import Finished
+from edge.public.viewers.geo import Locator
+from edge.public.viewers.health import SURVEY_EVERY_S, HealthMeter, Survey
+from edge.public.viewers.quality import Sampler, sample_of
+from edge.public.viewers.request_log import RequestLog
+from edge.state.overload.traffic import CLIENTS_MIN, Batch
+from edge.state.viewers.active import Sampling, Viewers, ViewerSample
+from edge.state.viewers.players import StreamObject
+from edge.state.viewers.sent_bytes import SentBytes
+from edge.state.viewers.token_use import TokenUse
 
 # Of one report, so that the main process has the same work with any number of viewers.
 SEGMENTS_MAX = 64

@@ -6,7 +6,7 @@ from msgspec.structs import replace
 
 from edge.http.request import Client, Request
 from edge.http.response import Lease, Response, Vary
-from edge.public.session_start import BEGIN_SESSIONS
+from edge.public.playlists.session_start import BEGIN_SESSIONS
 
 # The time in which nginx stores a response. A worker forwards at most 20 equal requests a second.
 MOMENT_S = 0.05

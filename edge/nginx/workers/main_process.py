@@ -13,7 +13,7 @@ from edge.nginx.workers.channel import Call, Channel
 from edge.nginx.workers.counts import Counts
 from edge.nginx.workers.messages import Ask, BeginSession, Update
 from edge.public.gate import Outcome, Question
-from edge.public.session_start import Admission, SessionStart
+from edge.public.playlists.session_start import Admission, SessionStart
 
 _CALL_S = 10.0
 _ELSEWHERE_S = 1.0

@@ -18,11 +18,11 @@ from edge.config import Config
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable
 from edge.config.signing import KeysFile
-from edge.decide.new_sessions import Arrivals
+from edge.decide.origins.sightings import Stuck
+from edge.decide.origins.stream_checks import StreamCheck
+from edge.decide.overload.session_rate import Arrivals
 from edge.decide.routing import Place
-from edge.decide.sightings import Stuck
-from edge.decide.sites import Sites
-from edge.decide.stream_checks import StreamCheck
+from edge.decide.viewers.sites import Sites
 from edge.http.observer import Observer
 from edge.http.request import Request
 from edge.http.response import Response
@@ -31,18 +31,18 @@ from edge.nginx.cache_files import VolumeUsage
 from edge.nginx.workers.channel import Call
 from edge.nginx.workers.counts import Counts
 from edge.nginx.workers.replies import NoReply, Reply
-from edge.public.caps import ZoneCaps
 from edge.public.gate import GateSnapshot, Outcome, Question
-from edge.public.health import Survey
-from edge.public.ladders import Ladder
-from edge.public.session_start import Admission, SessionStart
-from edge.public.uri_tokens import UriTokens
-from edge.state.counts import Selection, ViewerCounts
-from edge.state.quality import Sample
-from edge.state.token_use import Addresses, KeySessions
-from edge.state.traffic import Batch
+from edge.public.overload.caps import ZoneCaps
+from edge.public.overload.ladders import Ladder
+from edge.public.playlists.session_start import Admission, SessionStart
+from edge.public.playlists.uri_tokens import UriTokens
+from edge.public.viewers.health import Survey
+from edge.state.overload.traffic import Batch
 from edge.state.view import ClusterView
-from edge.state.viewers import Sampling, ViewerSample
+from edge.state.viewers.active import Sampling, ViewerSample
+from edge.state.viewers.counts import Selection, ViewerCounts
+from edge.state.viewers.quality import Sample
+from edge.state.viewers.token_use import Addresses, KeySessions
 from edge.wire.keys import KeyRing
 
 

@@ -11,9 +11,9 @@ from edge.nginx.headers import holder_fields
 from edge.nginx.keys import Fill
 from edge.nginx.workers.replies import Reply
 from edge.nginx.workers.transaction import Transaction
-from edge.public.compression import compressed
 from edge.public.gate import Question
-from edge.public.redirects import redirect_target
+from edge.public.playlists.compression import compressed
+from edge.public.routing.redirects import redirect_target
 
 
 async def personalize(

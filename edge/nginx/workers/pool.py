@@ -13,7 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Protocol
 
-from edge.decide.sizing import WORKERS_MAX
+from edge.config.sizing import WORKERS_MAX
 from edge.model import ConfigError
 from edge.net.children import (
     SILENCE_MAX_S,

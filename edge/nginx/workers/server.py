@@ -39,7 +39,7 @@ from edge.nginx.workers.transaction import Transaction
 from edge.public.gate import Gate, Outcome
 from edge.public.objects import ObjectPhases, log_response
 from edge.public.parser import RequestParser, refuse_target
-from edge.public.shards import shard_number
+from edge.public.routing.shards import shard_number
 
 _ATTEMPTS = 3  # see `NoReply.RESTART`
 _RNG = random.Random()

@@ -4,20 +4,20 @@ import logging
 import math
 
 from edge.cache.reports import origin_snapshot
-from edge.decide.degradation import is_last_resort
+from edge.decide.overload.policy import is_last_resort
 from edge.gossip.node import GossipNode
+from edge.http.node_urls import NodeUrls
 from edge.http_client import ClientTls
 from edge.nginx.services import ServicesFile
 from edge.nginx.vouching import Vouching
 from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.messages import CacheUsage, Rules, Snapshot
-from edge.public.audience import Audience
 from edge.public.authorization import Authorizer
-from edge.public.caps import ZoneCaps
 from edge.public.gate import GateSnapshot
-from edge.public.geo import Locator
-from edge.public.ladders import Ladder, VariantIndex
-from edge.public.node_urls import NodeUrls
+from edge.public.overload.audience import Audience
+from edge.public.overload.caps import ZoneCaps
+from edge.public.overload.ladders import Ladder, VariantIndex
+from edge.public.viewers.geo import Locator
 from edge.state.view import ClusterView
 
 
@@ -135,7 +135,7 @@ class Snapshots:
 
 
 def _roles(view: ClusterView) -> list[object]:
-    """All that `edge.decide.placement` reads of a view."""
+    """All that `edge.decide.origins.placement` reads of a view."""
     return [
         (node.member, node.takes_viewers, node.serves, node.quarantined, is_last_resort(node))
         for node in view.nodes

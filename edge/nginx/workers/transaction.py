@@ -13,16 +13,16 @@ from edge.http.variants import preferred_languages
 from edge.nginx.protocol import CACHE_FILL
 from edge.playlists.variables import passed_values
 from edge.public.gate import Decision
-from edge.public.geo import Locator
-from edge.public.redirects import (
+from edge.public.playlists.uri_tokens import UriTokens
+from edge.public.routing.redirects import (
     BadRouteRequestError,
     parse_route_request,
     place_in_query,
     wants_json,
     was_just_moved,
 )
-from edge.public.shards import is_reload
-from edge.public.uri_tokens import UriTokens
+from edge.public.routing.shards import is_reload
+from edge.public.viewers.geo import Locator
 
 _KEY_FIELDS = (CACHE_FILL, "Host", "Range", "If-Range", "CDN-Loop")
 

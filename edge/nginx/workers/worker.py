@@ -12,7 +12,8 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from msgspec.structs import replace
 
-from edge.decide.new_sessions import SessionQueue
+from edge.decide.overload.session_rate import SessionQueue
+from edge.http.node_urls import NodeUrls
 from edge.model import ConfigError
 from edge.net.children import receive_message
 from edge.net.lag import LagMeter
@@ -52,15 +53,14 @@ from edge.nginx.workers.playlists import PlaylistExchange
 from edge.nginx.workers.server import WorkerServer
 from edge.public.editor import Editor
 from edge.public.gate import Gate
-from edge.public.geo import Locator
-from edge.public.node_urls import NodeUrls
 from edge.public.objects import ObjectPhases
 from edge.public.parser import RequestParser
-from edge.public.proxies import Proxies
-from edge.public.quality import SAMPLES_PER_S, Sampler
-from edge.public.request_log import RequestLog
-from edge.state.traffic import Batch
-from edge.state.viewers import Sampling
+from edge.public.viewers.geo import Locator
+from edge.public.viewers.proxies import Proxies
+from edge.public.viewers.quality import SAMPLES_PER_S, Sampler
+from edge.public.viewers.request_log import RequestLog
+from edge.state.overload.traffic import Batch
+from edge.state.viewers.active import Sampling
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
     from edge.nginx.workers.access import WorkerAccess

@@ -9,11 +9,11 @@ from edge.http.keys import Kind
 from edge.http.request import Request
 from edge.http.response import Response
 from edge.http.tokens import token_in_uri
+from edge.public.playlists.uri_tokens import UriTokens
 from edge.public.signing.formats.akamai import begin_session
 from edge.public.signing.seals import Seals
 from edge.public.signing.token import TOKEN_MAX, Grant, has_compact_form
 from edge.public.signing.verifier import TokenVerifier
-from edge.public.uri_tokens import UriTokens
 
 _COOKIE_PATH = re.compile(r"/[A-Za-z0-9/._~!$&'()*+:@%=-]*")
 _COOKIE_MAX_S = 365 * 86_400

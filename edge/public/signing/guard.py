@@ -27,7 +27,7 @@ from edge.public.signing.token import REASONS, Grant, TokenError
 from edge.public.signing.uris import SignedUris
 from edge.public.signing.verifier import VALID_MAX, TokenVerifier, Verifiers
 from edge.state.bounded import BoundedDict
-from edge.state.revocations import Holder
+from edge.state.orders.revocations import Holder
 from edge.wire.keys import KeyRing
 
 _NOT_SIGNED = re.compile(rf"(?:^|&)(?:{TOKEN_FIELD}|CMCD|edge-(?:moved|shard|vars)|_HLS_\w+|_DASH_\w+)=[^&]*")

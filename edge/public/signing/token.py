@@ -22,7 +22,7 @@ from edge.config import SigningConfig
 from edge.public.signing.conditions import Conditions
 from edge.public.signing.container import Container, ContainerError, parse_container
 from edge.public.signing.keys import Key, fingerprint_of
-from edge.state.revocations import Holder, Id, subscriber_id, token_id
+from edge.state.orders.revocations import Holder, Id, subscriber_id, token_id
 
 TOKEN_MAX = 3072  # characters; cookies end at 4,096 bytes (RFC 6265 §6.1)
 REASONS = {

@@ -7,10 +7,10 @@ from edge.config import SigningConfig
 from edge.config.services import Service, answers_host, matches_host
 from edge.config.signing import RFC_9246
 from edge.http.keys import BadTargetError, normal_path
+from edge.http.node_urls import is_host_of, split_url
 from edge.http.request import Request
 from edge.http.services import ServiceIndex
 from edge.playlists.uris import normal_authority
-from edge.public.node_urls import is_host_of, split_url
 from edge.public.signing.conditions import Conditions
 from edge.public.signing.token import Scope
 

@@ -29,7 +29,7 @@ limits:
   memory: {{ max 512 (mul 2 $mib) }}Mi
 {{- end -}}
 
-{{/* What `auto` means for the edge container. The numbers of viewers and processes are those of edge/decide/sizing.py. */}}
+{{/* What `auto` means for the edge container. The numbers of viewers and processes are those of edge/config/sizing.py. */}}
 {{- define "edge.nodeAmounts" -}}
 {{- $viewers := include "edge.capacity" . | int64 | max 1000 -}}
 {{- $more := sub $viewers 1000 -}}

@@ -16,11 +16,11 @@ from msgspec.structs import replace
 
 from edge.app import Node
 from edge.config import Source, load
-from edge.decide.scheduled import ScheduledEvent
+from edge.decide.orders.schedule import ScheduledEvent
 from edge.http_client import create_client
 from edge.metrics.collector import exposition
 from edge.model import HotSegment, Member, PlaceQuality, first_version
-from edge.state.quality import Sample
+from edge.state.viewers.quality import Sample
 from edge.wire.compress import default_compressor
 from edge.wire.errors import Drop
 from edge.wire.frame import SESSION_BYTES, Encryptor

@@ -11,8 +11,8 @@ from edge.gossip.events import _HISTORY
 from edge.gossip.rate_limiter import SENDERS_MAX
 from edge.gossip.trust.false_suspicions import PENDING_MAX
 from edge.model import Durable, EventKind, Load, Member, TopSegments
-from edge.state import purges as purge_streams
-from edge.state.events import LogEntry
+from edge.state.orders import purges as purge_streams
+from edge.state.orders.events import LogEntry
 from edge.state.reports import Report, ReportTable
 from loadtest.simulations.gossip.internals import core_of, log_of
 from loadtest.simulations.gossip.world import Host

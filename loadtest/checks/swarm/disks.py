@@ -15,7 +15,7 @@ from edge.gossip import GossipNode
 from edge.gossip.events import EventRejectedError
 from edge.gossip.purges import Order
 from edge.model import HARD, Durable, Status
-from edge.state.purges import Entry, SavedPurges
+from edge.state.orders.purges import Entry, SavedPurges
 from loadtest.checks.swarm.expected_events import ExpectedEvents
 from loadtest.checks.swarm.expected_purges import Cache, ExpectedPurges, url_key
 from loadtest.checks.swarm.scenario import DAY_S, CreatePurges, Scenario

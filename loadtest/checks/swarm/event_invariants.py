@@ -4,7 +4,7 @@ What was accepted and applied we know from `ExpectedEvents` and not from the nod
 """
 
 from edge.model import Durable, EventKind
-from edge.state.events import digest_of
+from edge.state.orders.events import digest_of
 from loadtest.checks.swarm.changes import EventChange, Step
 from loadtest.checks.swarm.expected_events import ExpectedEvents, Process, rank
 from loadtest.checks.swarm.invariants import Invariant

@@ -30,8 +30,8 @@ from edge.gossip.publish import Publisher
 from edge.gossip.purges import Purges
 from edge.gossip.sync import Sync
 from edge.model import Address, Durable, Head, Member, Status
-from edge.state.events import EventLog, HybridClock
-from edge.state.purges import PurgeStreams, SavedPurges
+from edge.state.orders.events import EventLog, HybridClock
+from edge.state.orders.purges import PurgeStreams, SavedPurges
 from edge.state.reports import Report
 from edge.state.view import ClusterView, NodeView
 from edge.wire.compress import INFLATED_MAX_BYTES

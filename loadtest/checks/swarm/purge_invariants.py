@@ -8,7 +8,7 @@ from functools import partial
 
 from edge.gossip import GossipNode
 from edge.gossip.catch_up import PATIENCE_S
-from edge.state.purges import Entry
+from edge.state.orders.purges import Entry
 from loadtest.checks.swarm.changes import Step
 from loadtest.checks.swarm.expected_purges import OrderedPurge
 from loadtest.checks.swarm.generate import SEEDS

@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from edge.decide.quality import Place
+from edge.decide.viewers.quality import Place
 
 
 class Failure(NamedTuple):

@@ -6,12 +6,12 @@ from dataclasses import replace
 import numpy as np
 
 from edge.config import QualityConfig
-from edge.decide.path_quality import NetworkPath, PathStats, cluster_paths, path_reports
-from edge.decide.quality import Place
-from edge.decide.reroute_planner import ReroutePlanner
-from edge.decide.reroutes import GROUPS_MAX, REROUTE_TTL_S, Phase, Reroute
-from edge.decide.shards import Shard
-from edge.decide.steering import SteeringPolicy, SteeringTable
+from edge.decide.routing.reroute_planner import ReroutePlanner
+from edge.decide.routing.reroutes import GROUPS_MAX, REROUTE_TTL_S, Phase, Reroute
+from edge.decide.routing.shards import Shard
+from edge.decide.routing.steering import SteeringPolicy, SteeringTable
+from edge.decide.viewers.path_quality import NetworkPath, PathStats, cluster_paths, path_reports
+from edge.decide.viewers.quality import Place
 from edge.model import Load, ViewerHealth
 from edge.state.reports import Report
 from edge.state.view import ClusterView, Link, NodeView

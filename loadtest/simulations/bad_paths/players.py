@@ -5,8 +5,8 @@ from collections.abc import Iterable
 
 import numpy as np
 
-from edge.decide.reroutes import GROUPS_MAX
-from edge.state.viewers import VIEWER_TTL_S
+from edge.decide.routing.reroutes import GROUPS_MAX
+from edge.state.viewers.active import VIEWER_TTL_S
 from loadtest.load.scenario.schema import Audience
 from loadtest.simulations.bad_paths.failures import Failure
 from loadtest.simulations.match.fleet import Bools, Fleet, Ints
@@ -16,7 +16,7 @@ WEIGHT = 500
 STEP_S = 2
 _STEERED_SHARE = 0.8  # assumption
 _CLIMB_S = 6  # for each rendition; assumption
-_USUAL_TAU_S = 600  # as in `edge.state.goodput`
+_USUAL_TAU_S = 600  # as in `edge.state.viewers.goodput`
 _SLOW_SHARE = 0.4
 _WINDOW_S = 12
 

@@ -8,8 +8,8 @@ from itertools import groupby, pairwise
 
 import numpy as np
 
-from edge.decide.quality import Place
-from edge.decide.reroutes import GROUPS_MAX, Reroute
+from edge.decide.routing.reroutes import GROUPS_MAX, Reroute
+from edge.decide.viewers.quality import Place
 from loadtest.load.scenario.curve import ViewerCurve
 from loadtest.load.scenario.load import load
 from loadtest.simulations.bad_paths.failures import Failure

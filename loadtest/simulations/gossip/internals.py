@@ -3,7 +3,7 @@
 from edge.gossip import GossipNode
 from edge.gossip.core import Core
 from edge.model import RegionSum
-from edge.state.events import EventLog
+from edge.state.orders.events import EventLog
 from edge.state.reports import ReportTable
 
 

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from edge.gossip.purges import Order
 from edge.model import HARD, Load
-from edge.state.purges import SavedPurges
+from edge.state.orders.purges import SavedPurges
 from loadtest.simulations.gossip.measure import percentile
 from loadtest.simulations.gossip.network import LinkQuality
 from loadtest.simulations.gossip.world import Host, World

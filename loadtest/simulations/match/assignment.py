@@ -6,8 +6,8 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from edge.config import AdmissionConfig, MonsoonConfig
-from edge.decide.admission import Priority, load_limit, others_with_capacity
-from edge.decide.degradation import DegradationPolicy, RequestInfo, policy_for_level, refusal_reason
+from edge.decide.overload.admission import Priority, load_limit, others_with_capacity
+from edge.decide.overload.policy import DegradationPolicy, RequestInfo, policy_for_level, refusal_reason
 from edge.decide.routing import RouteQuery
 from loadtest.simulations.match.cdn import OverflowCdn
 from loadtest.simulations.match.faults import FaultState

@@ -5,9 +5,9 @@ import math
 import numpy as np
 
 from edge.config import MonsoonConfig
-from edge.decide.capacity_cap import CapacityCap, Usage
-from edge.decide.fair_share import Growth, Offer, fair_kbps
-from edge.decide.safe_load import REFUSING_DIGITS, SafeLoad
+from edge.decide.overload.bandwidth_cap import CapacityCap, Usage
+from edge.decide.overload.capacity import REFUSING_DIGITS, SafeLoad
+from edge.decide.overload.fair_share import Growth, Offer, fair_kbps
 from edge.model import Load
 from loadtest.load.scenario.curve import kbps_per_viewer
 from loadtest.load.scenario.schema import Audience

@@ -4,7 +4,7 @@ import math
 from collections import deque
 
 from edge.config.cdns import Cdn
-from edge.decide.cdns import HYSTERESIS, Membership, viewers_max
+from edge.decide.routing.cdns import HYSTERESIS, Membership, viewers_max
 from loadtest.load.scenario.curve import kbps_per_viewer
 from loadtest.load.scenario.schema import Audience
 from loadtest.simulations.match.fleet import Fleet

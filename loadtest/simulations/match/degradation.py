@@ -10,16 +10,16 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from edge.config import MonsoonConfig
-from edge.decide.monsoon import Mode, Monsoon
-from edge.decide.override import Override, create_override
-from edge.decide.signals import LocalSignals, Signals, collect_signals
+from edge.decide.orders.overrides import Override, create_override
+from edge.decide.overload.level import Mode, Monsoon
+from edge.decide.overload.signals import LocalSignals, Signals, collect_signals
 from edge.state.view import ClusterView
 from loadtest.simulations.match.faults import Faults, FaultState
 from loadtest.simulations.match.fleet import Bools, Fleet, Floats, Ints
 
 _NEAR = 0.85  # of a threshold
 _QUIET_S = 20  # after which a machine at level 0 stops: its smoothed values are normal again
-_FAILURE_WINDOW_S = 6.0  # over which a node measures failed fills (`edge.decide.outages`)
+_FAILURE_WINDOW_S = 6.0  # over which a node measures failed fills (`edge.decide.origins.outages`)
 _CHANGES_MAX = 500
 
 

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from edge.decide.placement import ORIGIN, fill_sources
-from edge.decide.popularity import popular_segments
+from edge.decide.origins.placement import ORIGIN, fill_sources
+from edge.decide.origins.popularity import popular_segments
 from edge.model import TOP_SEGMENTS, HotSegment, TopSegments
 from edge.state.view import ClusterView
 from loadtest.load.scenario.schema import Audience

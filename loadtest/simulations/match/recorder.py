@@ -7,7 +7,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from edge.config import MonsoonConfig
-from edge.decide.degradation import policy_for_level
+from edge.decide.overload.policy import policy_for_level
 from loadtest.load.report.files import mean, thin_series
 from loadtest.load.scenario.curve import kbps_per_viewer
 from loadtest.load.scenario.schema import Audience

@@ -6,7 +6,7 @@ from typing import NamedTuple
 
 from edge.config import DnsConfig, RoutingConfig
 from edge.decide.routing import Place, RouteQuery
-from edge.decide.zone_choice import ZoneChoice, sum_zones
+from edge.decide.routing.zone_choice import ZoneChoice, sum_zones
 from loadtest.simulations.match.routing import ProductionRouter
 from loadtest.simulations.match.run import Run, Setting
 from loadtest.simulations.match.views import RouterView

@@ -6,11 +6,11 @@ from statistics import mean
 
 import pytest
 
-from edge.decide.health import by_place
-from edge.decide.quality import BitrateCaps, CapPolicy
+from edge.decide.viewers.health import by_place
+from edge.decide.viewers.quality import BitrateCaps, CapPolicy
 from edge.model import ViewerHealth
-from edge.state.quality import QualityMeter, Sample
-from edge.state.session_health import SessionHealth
+from edge.state.viewers.quality import QualityMeter, Sample
+from edge.state.viewers.session_health import SessionHealth
 from loadtest.simulations.gossip.measure import ChangingLoads, joined_cluster, percentile
 
 BITRATES = (300, 700, 1500, 3000, 6000, 16000)

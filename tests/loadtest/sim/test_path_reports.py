@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from edge.decide.path_quality import cluster_paths
+from edge.decide.viewers.path_quality import cluster_paths
 from edge.model import PathQuality, PlaceHealth, ViewerHealth
 from loadtest.simulations.gossip.measure import ChangingLoads, joined_cluster
 

@@ -11,7 +11,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from edge.decide.playlist_watch import GIVE_UP_TARGETS
+from edge.decide.origins.playlist_watch import GIVE_UP_TARGETS
 from needs import needs
 from players.encoder import SEGMENT_S
 from players.encoders.new_viewer import StartError

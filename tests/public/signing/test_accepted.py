@@ -8,11 +8,11 @@ from edge.config import RoutingConfig
 from edge.config.signing import KeysFile
 from edge.http.services import ServiceIndex
 from edge.public.parser import RequestParser
-from edge.public.proxies import Proxies
 from edge.public.signing.accepted import AcceptedToken
 from edge.public.signing.container import parse_container
 from edge.public.signing.token import Grant
 from edge.public.signing.verifier import TokenVerifier
+from edge.public.viewers.proxies import Proxies
 from public.signing.signer import Signer
 
 

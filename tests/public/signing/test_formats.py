@@ -23,7 +23,7 @@ from edge.model import ConfigError
 from edge.public.signing.formats import akamai, cloudfront, find_token, verify_as
 from edge.public.signing.other_keys import parse_keys_for
 from edge.public.signing.token import TokenError
-from edge.state.revocations import subscriber_id
+from edge.state.orders.revocations import subscriber_id
 from public.signing.logins import LOGINS, Akamai, Cat, CloudFront, public_pem
 from public.signing.signer import HOST, Signer
 

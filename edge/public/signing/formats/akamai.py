@@ -19,7 +19,7 @@ from edge.public.signing.conditions import Condition, Conditions, Part, wildcard
 from edge.public.signing.container import Container, uri_digest
 from edge.public.signing.keys import Key
 from edge.public.signing.token import TOKEN_MAX, Grant, Summary, TokenError
-from edge.state.revocations import holder_of
+from edge.state.orders.revocations import holder_of
 
 _TOKEN = re.compile(r"((?:ip|st|exp|acl|id|data)=.*)~hmac=([0-9A-Fa-f]+)")
 _ALGORITHMS = {64: "sha256", 40: "sha1", 32: "md5"}  # by the number of digits

@@ -15,7 +15,7 @@ from edge.public.signing.conditions import Condition, Conditions, Part, globbed
 from edge.public.signing.container import Container, parse_container
 from edge.public.signing.keys import Key
 from edge.public.signing.token import FOREVER, Grant, Summary, Time, TokenError, check_parties
-from edge.state.revocations import holder_of
+from edge.state.orders.revocations import holder_of
 
 _MAC0 = 17
 _SIGN1 = 18

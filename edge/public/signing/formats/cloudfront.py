@@ -20,7 +20,7 @@ from edge.public.signing.conditions import Condition, Conditions, Part, wildcard
 from edge.public.signing.container import Container, uri_digest
 from edge.public.signing.keys import Key
 from edge.public.signing.token import Grant, Summary, Time, TokenError
-from edge.state.revocations import holder_of
+from edge.state.orders.revocations import holder_of
 
 _TO_BASE64 = str.maketrans("-_~", "+=/")
 _FROM_BASE64 = str.maketrans("+=/", "-_~")

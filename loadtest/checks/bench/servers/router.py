@@ -19,10 +19,10 @@ from edge.cache.upstream.origin import Origins
 from edge.config import RoutingConfig
 from edge.http.services import ServiceIndex
 from edge.public.parser import RequestParser
-from edge.public.proxies import Proxies
-from edge.public.redirects import Routes
+from edge.public.routing.redirects import Routes
 from edge.public.server import PublicFeatures, PublicServer
-from edge.state.traffic import Traffic
+from edge.public.viewers.proxies import Proxies
+from edge.state.overload.traffic import Traffic
 from loadtest.checks.bench.gossip_feed import GossipFeed
 
 _SEND_EVERY_S = 0.01

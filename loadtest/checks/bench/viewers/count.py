@@ -7,7 +7,7 @@ from pathlib import Path
 import orjson
 
 from edge.nginx.shared_folder import SharedFolder
-from edge.state.viewers import VIEWER_TTL_S
+from edge.state.viewers.active import VIEWER_TTL_S
 from loadtest.checks.bench.rows import Row, rows_about
 from loadtest.checks.bench.viewers.costs import processes_of, used_us
 from loadtest.checks.bench.viewers.nodes import LIVE, NODE, metric, paced_origin

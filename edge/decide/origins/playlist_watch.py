@@ -1,0 +1,468 @@
+"""Watches one playlist at all origins, and says which of them to ask.
+
+The playlist comes from one origin, the current one. If that is in trouble, the node checks the others, in three steps:
+
+1. A segment is late, or the playlist is blank, is missing, has ended or has other numbers. An aligned origin that has
+   more stands in at once. Viewers notice nothing, and other nodes are not told.
+2. The trouble has lasted for `DEAD_TARGETS`. The stream moves to an origin at which the playlist was seen to advance.
+   So a stream that pauses or ends everywhere stays where it is. A move to an origin that is not aligned ends the
+   playback of those who are watching, so it waits for `GIVE_UP_TARGETS`.
+3. The node that has moved it lets it return once the usual origin has been sound and aligned for `RETURN_S`.
+
+Only video and audio take these steps, and only for a trouble that is the stream's. If a viewer has chosen the query or
+the header fields of the requests, a request of the node's own has to show the same trouble (`on_own_request`).
+Other tracks may pause. They take only the first step, and only if they disappear.
+
+A watch follows the moves of others, except to an origin that it has lately found in trouble itself. So two renditions
+or zones that disagree do not send the stream back and forth. Times are seconds of the caller's monotonic clock.
+"""
+
+import math
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from edge.decide.origins.moves import Move, Reason
+from edge.decide.origins.sightings import NewestSegment, Output, Served, Sighting, Stuck
+from edge.decide.origins.timelines import (
+    BREAK_MAX_S,
+    DEAD_TARGETS,
+    Timeline,
+    Version,
+    continues,
+    has_advanced,
+    may_have_own_numbers,
+)
+
+GIVE_UP_TARGETS = 5.0  # by then players have used up their buffer of three, and have stalled for two
+RETURN_S = 30.0
+CHECK_MAX_S = 5.0  # between two checks of an origin that is needed
+_OTHERS_MAX = 3  # origins in one check
+_JUST_SEEN_S = 0.1
+_OLD_S = 1.0  # later fills have come from other nodes
+_FORGET_S = 3 * CHECK_MAX_S  # what an origin did before says nothing about its encoder now
+_LEVEL_CHECKS = 2  # in a row, before a return: viewers would wait for an origin that lags
+_SHORTER = 0.9  # than usual, as a share of the duration of segments
+_UNKNOWN = Timeline()
+
+
+class PlaylistWatch:
+    """One playlist at one node. `origins` are always the names of all that are not drained, the usual one first."""
+
+    def __init__(self, path: str) -> None:
+        self.path = path
+        self.current = ""  # empty until this node asks an origin itself
+        self.used_at = -math.inf  # when a fill last ended
+        self.served = Served()
+        self.is_auxiliary: bool | None = False  # whether it is neither video nor audio; None: unknown
+        self.is_alternative = False  # it may have gaps in a sound stream, as a commentary has in a break
+        self.is_of_viewer = False  # viewers choose the query or header fields of its requests
+        self._confirmed: dict[str, bool] = {}  # by origin, while it is in trouble
+        self._sightings: dict[str, Sighting] = {}
+        self._outputs: dict[str, Output] = {}  # by origin, if it is an MPD without a timeline
+        self._bad_at: dict[str, float] = {}  # when each was last found in trouble
+        self._checked_at = -math.inf
+        # By origin: the latest version with segments of the usual duration, and when it was seen
+        self._longest: dict[str, tuple[Timeline, float]] = {}
+
+    def choose(self, origins: Sequence[str], move: Move | None, now: float) -> str:
+        """The origin to ask."""
+        wanted = _wanted(origins, move)
+        if self.current not in origins or (self.current != wanted and self._may_follow(wanted, move, now)):
+            self._adopt(wanted, origins)
+        return self._stand_in(origins, now) or self.current
+
+    def on_answer(self, origin: str, timeline: Timeline, now: float, unmodified_s: float = 0.0) -> None:
+        """An origin has the playlist. `unmodified_s` is its age by its header."""
+        seen = self._sighting(origin, now)
+        seen.on_answer(
+            self._with_output(origin, self._with_usual_durations(origin, timeline, now), now),
+            self.served,
+            unmodified_s,
+            is_current=origin == self.current,
+        )
+        if not seen.trouble:
+            self._confirmed.pop(origin, None)
+        if seen.problem or (seen.is_standing and origin != self.current):
+            self._bad_at[origin] = now
+
+    def on_newest_segment(self, origin: str, newest: NewestSegment | None, now: float) -> None:
+        """The node has asked an origin for the segments of an MPD without a timeline. None: no clear result."""
+        if output := self._output(origin, now):
+            output.on_newest(newest, now)
+        elif newest:
+            self._outputs[origin] = Output(newest, now, now)
+
+    def on_problem(self, origin: str, problem: Reason, now: float) -> None:
+        """An origin lacks the playlist, or fails. One such answer after a pause in the requests moves no stream."""
+        before = self._sightings.get(origin)
+        was_in_trouble = before and before.trouble and self._is_recent(before, now)
+        seen = self._sighting(origin, now)
+        if not was_in_trouble:
+            seen.good_at = max(seen.good_at, now - self._timeline.target_s)
+        seen.problem = problem
+        seen.proven_at = math.inf
+        self._bad_at[origin] = now
+
+    def on_served(self, origin: str, timeline: Timeline, at: float, *, from_peer: bool) -> None:
+        """A fill has ended with a version that an origin had at the time `at`."""
+        served = self.served
+        timeline = self._with_usual_durations(origin, timeline, at)
+        timeline = self._with_output(origin, timeline, at)
+        served.on_fill(Reason.FROZEN, at)
+        if not (
+            from_peer
+            or origin == self.current
+            or (served.timeline and served.can_continue(origin, timeline, at))
+        ):
+            return  # it was only asked because a request has failed
+        if served.on_version(origin, timeline, at) is Version.RESTARTED and origin in self._sightings:
+            self._sightings[origin].accept()
+        if from_peer and not served.trouble:
+            self._confirmed.pop(origin, None)
+
+    def needs_own_request(self, origin: str) -> bool:
+        """Whether it is in trouble at an origin, which may not be that of its stream."""
+        is_unknown = self.is_auxiliary is None and not self._confirmed.get(origin)
+        return (
+            bool(self._latest(origin).trouble) and not self.is_auxiliary and (self.is_of_viewer or is_unknown)
+        )
+
+    def has_verdict(self, origin: str) -> bool:
+        """Whether an own request has confirmed or refuted its present trouble at an origin."""
+        return origin in self._confirmed
+
+    def on_own_request(self, origin: str, found: Timeline | Reason | None) -> None:
+        """The node has asked an origin for the playlist as a new viewer would. None: it was refused."""
+        trouble = self._latest(origin).trouble
+        seen = self._latest(origin).timeline
+        if not trouble:
+            return
+        if found is None:  # a session that expires looks like a playlist that is gone
+            is_same = self.served.timeline is not None and trouble is not Reason.GONE
+        elif (
+            isinstance(found, Reason) or not found.is_live or found.is_blank or (seen and seen.lacks_segments)
+        ):
+            is_same = True
+        elif trouble is Reason.RESTARTED:
+            is_same = continues(found, self._sightings[origin].latest or _UNKNOWN, 0.0)
+        elif seen and trouble is Reason.FROZEN:
+            is_same = found.names[-1:] == seen.names[-1:] and (
+                bool(found.names) or not has_advanced(found, seen)
+            )
+        else:
+            is_same = False
+        self._confirmed[origin] = is_same
+
+    def is_evidence(self, origin: str) -> bool:
+        """Whether its trouble at an origin is that of its stream."""
+        is_in_doubt = self.is_of_viewer or self.is_auxiliary is None
+        return not self.is_auxiliary and (not is_in_doubt or self._confirmed.get(origin, False))
+
+    def stuck(self) -> Stuck | None:
+        """Why the viewers of its stream get nothing new, if it shows that."""
+        return self.served.stuck() if self.is_evidence(self.served.origin) and not self._is_silent else None
+
+    def is_sound(self, origin: str) -> bool:
+        """Whether the playlist was live and on time at the latest answer of an origin."""
+        return origin in self._sightings and self._sightings[origin].is_live
+
+    def has_more(self, origin: str) -> bool:
+        """Whether the latest answer of an origin was aligned, and had a segment that viewers lack."""
+        seen = self._sightings.get(origin)
+        if seen is None or seen.trouble:
+            return False
+        return (seen.timeline or _UNKNOWN).is_after(self.served.timeline or _UNKNOWN)
+
+    def distrusts(self, origin: str, now: float) -> bool:
+        """Whether an origin has lately been in trouble, or lagged at a recent check."""
+        seen = self._sightings.get(origin)
+        lags = seen is not None and self._is_recent(seen, now) and not seen.level_checks
+        return lags or now - self._bad_at.get(origin, -math.inf) < RETURN_S
+
+    def is_near_end(self, number: int | None) -> bool:
+        """Whether a player that has the newest version may wait for the segment with this number."""
+        end = (self.served.timeline or _UNKNOWN).end
+        return number is not None and end is not None and int(end) <= number <= end + 1
+
+    def would_confuse(self, origin: str) -> bool:
+        """Whether an origin lacks the live playlist or has other numbers, and the stream has not moved there."""
+        seen = self._sightings.get(origin)
+        if origin == self.current or seen is None:
+            return False
+        if (seen.timeline or _UNKNOWN).is_live and self._confirmed.get(self.current) is False:
+            return True  # its segments would be fetched there for all viewers
+        return (seen.has_nothing and self._is_served_live) or self.has_other_numbers(origin)
+
+    def has_other_numbers(self, origin: str) -> bool:
+        """Whether viewers could not go on with the latest answer of an origin to which the stream has not moved."""
+        seen = self._sightings.get(origin)
+        if origin == self.current or not (seen and seen.timeline and self._is_served_live):
+            return False
+        return not self.served.can_continue(origin, seen.timeline, seen.seen_at)
+
+    def is_premature(self, origin: str, timeline: Timeline, now: float) -> bool:
+        """Whether another node sends another origin's numbers sooner than the stream could move there."""
+        served = self.served
+        if not self._is_served_live or "" in (origin, served.origin) or origin == served.origin:
+            return False
+        is_given_up = now - served.advanced_at >= GIVE_UP_TARGETS * self._timeline.target_s
+        return not (is_given_up or served.can_continue(origin, timeline, now))
+
+    def check_in_s(self, now: float) -> float:
+        """Seconds until the other origins are to be checked, if the current one shows nothing new meanwhile."""
+        seen = self._sightings.get(self.current) or self._sighting(self.current, now)
+        pause_s = min(CHECK_MAX_S, max(self._timeline.late_s, now - seen.good_at) / 4)
+        live = [
+            other for name, other in self._sightings.items() if name != self.served.origin and other.is_live
+        ]
+        give_up_in_s = seen.good_at + self._after_targets_s(GIVE_UP_TARGETS) - self._checked_at
+        if live and give_up_in_s > 0 and not any(self._is_aligned(other, seen) for other in live):
+            pause_s = min(CHECK_MAX_S, give_up_in_s)  # nothing is decided sooner
+        elif any(other.is_unproven for other in live):
+            pause_s = min(pause_s, self._timeline.segment_s / 8)  # viewers wait for its next segment
+        due_at = now if seen.problem else seen.good_at + self._timeline.late_s
+        return max(0.0, due_at - now, self._checked_at + pause_s - now)
+
+    @property
+    def has_checked(self) -> bool:
+        """Whether the others were checked since the current origin was due."""
+        seen = self._sightings.get(self.current)
+        return seen is not None and self._checked_at >= seen.good_at + self._timeline.late_s
+
+    def is_overdue(self, now: float) -> bool:
+        """Whether the current origin is in trouble, or should have a new segment by now."""
+        seen = self._sightings.get(self.current)
+        if seen is None or self._only_follows:
+            return False
+        return bool(seen.trouble) or now - seen.good_at >= self._timeline.lead_s + self._timeline.segment_s
+
+    def begin_check(self, origins: Sequence[str], move: Move | None, now: float) -> list[str]:
+        """The origins to check now, if any: for a way out, or for the way back."""
+        if self._only_follows:
+            return []
+        if self.check_in_s(now) <= 0:
+            others = sorted((origin for origin in origins if origin != self.current), key=self._seen_at)
+            needed = [self.current, *others[:_OTHERS_MAX]]
+        elif now - self._checked_at >= min(CHECK_MAX_S, 2.5 * self._timeline.segment_s):
+            preferred = dict.fromkeys((origins[0], _wanted(origins, move)))
+            needed = [origin for origin in preferred if origin != self.current]
+        else:
+            return []
+        self._checked_at = now if needed else self._checked_at
+        return [origin for origin in needed if not self._is_just_seen(origin, now)]
+
+    def is_undecided(self, origins: Sequence[str], now: float) -> bool:
+        """Whether the current origin is in trouble, and further checks will soon tell if the stream can move."""
+        seen = self._sightings.get(self.current)
+        return bool(seen and seen.trouble) and any(
+            sighting.is_live for _, sighting in self._others(origins, now)
+        )
+
+    def decide(
+        self, origins: Sequence[str], move: Move | None, now: float, wall: float, *, is_own: bool
+    ) -> Move | None:
+        """What all nodes should do after a check, if that differs from `move`, which this node may have made."""
+        seen = self._sightings.get(self.current)
+        usual = origins[0]
+        if seen and (reason := seen.trouble):
+            return self._leave(reason, origins, move, now, wall)
+        home = self._sightings.get(usual)
+        if not (seen and seen.is_live and home) or self.current == usual:
+            return None
+        if reason := home.trouble:
+            if move or now - home.seen_at >= CHECK_MAX_S or not self.is_evidence(usual):
+                return None
+            since = round(wall - now + home.good_at, 1)  # its move has expired too early
+            return Move(self.current, usual, reason, self.path, since, reason is not Reason.RESTARTED)
+        if not (move and is_own and move.playlist == self.path):
+            return None
+        # Another process of the node may have seen the trouble, and this watch not yet.
+        sound_s = min(home.seen_at - self._bad_at.get(usual, -math.inf), wall - move.since)
+        if sound_s >= RETURN_S and home.level_checks >= _LEVEL_CHECKS:
+            return replace(move, to="", left=move.to, aligned=True)
+        return None if move.aligned else replace(move, aligned=True)
+
+    def _may_follow(self, wanted: str, move: Move | None, now: float) -> bool:
+        """Whether an origin has lately been sound. Numbers of its own are no fault once the stream has moved there."""
+        seen = self._sightings.get(self.current)
+        other = self._sightings.get(wanted)
+        if self.is_auxiliary or self._confirmed.get(wanted) is False or (move and move.is_chosen):
+            return True
+        if move and not move.aligned and seen and seen.trouble and other and other.is_live:
+            return True
+        return now - self._bad_at.get(wanted, -math.inf) >= RETURN_S / 2
+
+    def _leave(
+        self, reason: Reason, origins: Sequence[str], move: Move | None, now: float, wall: float
+    ) -> Move | None:
+        """Leave the current origin, if it is dead and one of those that disturb viewers least advances."""
+        seen = self._sightings[self.current]
+        live = [pair for pair in self._others(origins, now) if pair[1].is_live]
+        fitting = [pair for pair in live if self._is_aligned(pair[1], seen)]
+        best = [pair for pair in fitting if pair[1].level_checks] or fitting or live
+        # After an outage of both, the other may only have been asked first.
+        proven = [pair for pair in best if pair[1].proven_at <= seen.seen_at + _JUST_SEEN_S]
+        if move and move.playlist == self.path:  # the node that has moved it has seen it advance there
+            proven += [pair for pair in best if pair[0] == move.to]
+        if not proven:
+            return None
+        name, other = proven[0]
+        left = self.current
+        aligned = self._is_aligned(other, seen)
+        has_moved = move is not None and move.to == name
+        ends_playback = not (aligned or has_moved) and self._timeline.is_live
+        if not self._is_dead(seen, GIVE_UP_TARGETS if ends_playback else DEAD_TARGETS):
+            return None
+        if reason is not Reason.FAILING and may_have_own_numbers(other.timeline or _UNKNOWN, self._timeline):
+            aligned = False  # the encoder itself has failed, so what advances is no late copy of its stream
+        self._bad_at[left] = now
+        self._adopt(name, origins)
+        return Move(name, left, reason, self.path, round(wall - now + seen.good_at, 1), aligned)
+
+    def _is_aligned(self, other: Sighting, current: Sighting) -> bool:
+        """Whether an origin continues what viewers have. If they have nothing yet, the current origin counts."""
+        if self.served.timeline:
+            return other.problem is None
+        if not (other.timeline and current.timeline):
+            return False
+        return continues(other.timeline, current.timeline, other.seen_at - current.advanced_at)
+
+    @property
+    def _timeline(self) -> Timeline:
+        known = (self.served, self._sightings.get(self.current), *self._sightings.values())
+        return next((seen.timeline for seen in known if seen and seen.timeline), _UNKNOWN)
+
+    @property
+    def _is_served_live(self) -> bool:
+        return (self.served.timeline or _UNKNOWN).is_live
+
+    @property
+    def _is_lost_track(self) -> bool:
+        """Whether it is neither video nor audio, has been live, and is now missing for all its viewers."""
+        seen = self._sightings.get(self.current)
+        was_live = self._is_served_live
+        return bool(self.is_auxiliary and was_live and not self.is_of_viewer and seen and seen.has_nothing)
+
+    @property
+    def _is_silent(self) -> bool:
+        return self.is_alternative and self._timeline.is_blank
+
+    @property
+    def _only_follows(self) -> bool:
+        return bool(self.is_auxiliary) and not self._is_lost_track
+
+    def _with_usual_durations(self, origin: str, timeline: Timeline, now: float) -> Timeline:
+        """The segments of an ad break may be short. The first one of the programme after it is not late."""
+        longest, at = self._longest.get(origin, (timeline, now))
+        is_short = (
+            timeline.segment_s < _SHORTER * longest.segment_s
+            or 0 < timeline.part_s < _SHORTER * longest.part_s
+        )
+        if not is_short or now - at > BREAK_MAX_S or longest.end is None:
+            self._longest[origin] = timeline, now
+            return timeline
+        return timeline._replace(
+            target_s=max(timeline.target_s, longest.segment_s),
+            segment_s=max(timeline.segment_s, longest.segment_s),
+            part_s=timeline.part_s and max(timeline.part_s, longest.part_s),
+        )
+
+    def _output(self, origin: str, now: float) -> Output | None:
+        output = self._outputs.get(origin)
+        return output if output and now - output.seen_at <= _FORGET_S else None
+
+    def _with_output(self, origin: str, timeline: Timeline, now: float) -> Timeline:
+        """An MPD without a timeline, with what requests for its segments have shown."""
+        if not (timeline.is_live and timeline.end is None and (output := self._output(origin, now))):
+            return timeline
+        is_used = origin in (self.current, self.served.origin)
+        return timeline._replace(
+            lacks_segments=output.has_stopped(timeline.segment_s, needs_proof=not is_used)
+        )
+
+    def _latest(self, origin: str) -> Sighting | Served:
+        """What this node has seen at an origin, or in what other nodes have sent since."""
+        seen = self._sightings.get(origin)
+        is_outdated = seen is None or (
+            origin == self.served.origin and seen.seen_at < self.served.seen_at - _OLD_S
+        )
+        return seen if seen and not is_outdated else self.served
+
+    def _seen_at(self, origin: str) -> float:
+        return self._sightings[origin].seen_at if origin in self._sightings else -math.inf
+
+    def _is_just_seen(self, origin: str, now: float) -> bool:
+        """Whether a check would tell nothing new. The current origin may have become late since its answer."""
+        if origin == self.current and not self._sightings[origin].trouble:
+            return False
+        return now - self._seen_at(origin) <= _JUST_SEEN_S
+
+    def _is_recent(self, seen: Sighting, now: float) -> bool:
+        return now - seen.seen_at <= max(_FORGET_S, 3 * self._timeline.target_s)
+
+    def _is_dead(self, seen: Sighting, targets: float = DEAD_TARGETS) -> bool:
+        return seen.seen_at - seen.good_at >= self._after_targets_s(targets)
+
+    def _after_targets_s(self, targets: float) -> float:
+        return self._timeline.lead_s + targets * self._timeline.target_s
+
+    def _sighting(self, origin: str, now: float) -> Sighting:
+        """What is known of an origin that answers now. Other nodes may have shown its playlist before."""
+        seen = self._sightings.get(origin)
+        if seen is None or not self._is_recent(seen, now):
+            seen = self._sightings[origin] = Sighting(origin, now, now, now)
+            served = self.served
+            if served.timeline and origin == served.origin and now - served.seen_at <= _FORGET_S:
+                seen.timeline = served.timeline
+                seen.good_at = seen.advanced_at = served.advanced_at
+        seen.seen_at = now
+        return seen
+
+    def _others(
+        self, origins: Sequence[str], now: float, *, to_stand_in: bool = False
+    ) -> list[tuple[str, Sighting]]:
+        """The origins that might take over. Any may send a playlist that is not live, which affects nobody else."""
+        known = [(origin, self._sightings[origin]) for origin in origins if origin in self._sightings]
+        if not (self.is_evidence(self.current) or (to_stand_in and self._is_lost_track)):
+            known = [(name, seen) for name, seen in known if not (seen.timeline or _UNKNOWN).is_live]
+        if self._is_silent:  # that is not worth other numbers
+            known = [(name, seen) for name, seen in known if seen.problem is not Reason.RESTARTED]
+        return [(name, seen) for name, seen in known if name != self.current and self._is_recent(seen, now)]
+
+    def _adopt(self, origin: str, origins: Sequence[str]) -> None:
+        """Make an origin the current one. Its numbers count from now on."""
+        self.current = origin
+        self._sightings = {name: sighting for name, sighting in self._sightings.items() if name in origins}
+        self._bad_at = {name: at for name, at in self._bad_at.items() if name in origins}
+        self._outputs = {name: output for name, output in self._outputs.items() if name in origins}
+        self._longest = {name: longest for name, longest in self._longest.items() if name in origins}
+        if origin != self.served.origin:
+            self.served.timeline = None
+        if seen := self._sightings.get(origin):
+            seen.accept()
+
+    def _stand_in(self, origins: Sequence[str], now: float) -> str:
+        """An aligned origin that has more for viewers than the current one; empty if there is none."""
+        seen = self._sightings.get(self.current)
+        if seen is None or not seen.trouble or not self._is_recent(seen, now):
+            return ""
+        ranked: list[tuple[int, str]] = []
+        for name, other in self._others(origins, now, to_stand_in=True):
+            if other.timeline is None:
+                continue
+            is_ahead = (
+                seen.timeline is None or seen.timeline.is_blank or other.timeline.is_after(seen.timeline)
+            )
+            has_ended = other.problem is Reason.ENDED and seen.problem is not Reason.ENDED
+            if other.problem is None and other.is_live and (seen.problem or is_ahead):
+                ranked.append((0 if other.level_checks else 1, name))
+            elif has_ended and self._is_dead(seen) and continues(other.timeline, self._timeline, CHECK_MAX_S):
+                ranked.append((2, name))
+            elif other.problem is None and seen.has_nothing:
+                ranked.append((3, name))
+        return min(ranked, key=lambda pair: pair[0], default=(0, ""))[1]
+
+
+def _wanted(origins: Sequence[str], move: Move | None) -> str:
+    return move.to if move and move.to in origins else origins[0]

@@ -1,0 +1,93 @@
+"""What to fetch before viewers of this node request it: the starts of rising streams, and popular rewinds."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from edge.decide.origins.popularity import Trend
+from edge.decide.overload.policy import DegradationPolicy
+from edge.state.token_bucket import TokenBucket
+from edge.state.view import ClusterView
+
+READY_S = 45.0  # after the last reason to expect viewers of a stream, if sessions still begin somewhere
+READY_MAX = 8  # streams
+_START_RATE_FACTOR = 0.02  # the lowest score of a stream, relative to that of a segment
+_RISE = 1.5  # of its score since it last rose
+_FALL_S = 120.0  # time constant with which that score follows a lower one
+_OVERFLOW_LOAD = 0.8  # a node above it may soon send viewers elsewhere
+_BURST_S = 2.0
+
+
+class ByteBudget:
+    """Limits prefetches to a number of bytes per second. A fetch is charged afterwards, when its size is known.
+
+    Args:
+        bytes_per_s: the usual rate.
+    """
+
+    def __init__(self, bytes_per_s: float) -> None:
+        self._bytes_per_s = bytes_per_s
+        self._bucket = TokenBucket(bytes_per_s, bytes_per_s * _BURST_S, now=0.0)
+
+    def has_bytes(self, now: float) -> bool:
+        """Whether a fetch may begin."""
+        return self._bucket.tokens(now) > 0
+
+    def scale(self, factor: float) -> None:
+        """Set the rate to a multiple of the usual one."""
+        self._bucket.rate = self._bytes_per_s * factor
+        self._bucket.burst = self._bucket.rate * _BURST_S
+
+    def spend(self, size_bytes: int) -> None:
+        """Charge a fetch."""
+        self._bucket.spend(size_bytes)
+
+
+@dataclass(slots=True)
+class _Rise:
+    seen_at: float
+    score: float = 0.0  # when the stream last rose
+    ready_until: float = 0.0
+
+
+class ReadyStreams:
+    """The streams whose starts a node keeps in its cache.
+
+    A stream is expected while it rises elsewhere, while sessions of it begin in this zone, and while they begin at a
+    node that is nearly full. An audience that stays elsewhere is no reason.
+
+    Args:
+        rate_min: the lowest score of a segment to fetch.
+    """
+
+    def __init__(self, rate_min: float) -> None:
+        self._score_min = rate_min * _START_RATE_FACTOR
+        self._rises = dict[str, _Rise]()
+
+    def update(self, streams: Sequence[Trend], view: ClusterView, now: float) -> list[str]:
+        """Which of the `streams`, in which sessions begin, to keep ready now. The most popular come first."""
+        me = view.node(view.self_name)
+        streams = [trend for trend in streams if trend.score >= self._score_min]
+        self._rises = {trend.path: self._rises.get(trend.path, _Rise(now)) for trend in streams}
+        for trend in streams:
+            rise = self._rises[trend.path]
+            if trend.score < rise.score:
+                rise.score += (trend.score - rise.score) * (now - rise.seen_at) / _FALL_S
+            rise.seen_at = now
+            if is_rising := trend.score >= _RISE * rise.score:
+                rise.score = trend.score
+            is_here = me is not None and me.member.zone in dict(trend.zones)
+            nodes = filter(None, map(view.node, trend.nodes))
+            if is_rising or is_here or any(node.ratio >= _OVERFLOW_LOAD for node in nodes):
+                rise.ready_until = now + READY_S
+        return [path for path, rise in self._rises.items() if now < rise.ready_until][:READY_MAX]
+
+
+def may_prefetch(view: ClusterView, policy: DegradationPolicy) -> bool:
+    """Whether this node fetches anything that no operator has announced."""
+    me = view.node(view.self_name)
+    return me is not None and me.takes_viewers and not policy.cached_only
+
+
+def select_rewinds(rewinds: Iterable[Trend], node: str, rate_min: float) -> list[str]:
+    """The paths that are worth fetching at a node. Those that its own viewers request are being fetched already."""
+    return [trend.path for trend in rewinds if trend.score >= rate_min and node not in trend.nodes]

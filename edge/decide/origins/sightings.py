@@ -1,0 +1,222 @@
+"""What a node has seen of one playlist: at an origin, and in what its viewers get. Times are of a monotonic clock."""
+
+import math
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from edge.decide.origins.moves import Reason
+from edge.decide.origins.timelines import (
+    DEAD_TARGETS,
+    Timeline,
+    Version,
+    compare,
+    continues,
+    extends,
+    has_advanced,
+)
+
+_DUE = 0.75  # segments; another node may have seen the last one earlier
+_STUCK_TARGETS = 2.5  # by then an aligned origin would have helped
+
+
+class Stuck(NamedTuple):
+    """A playlist that does not advance for viewers."""
+
+    origin: str
+    reason: Reason
+    since: float
+
+
+class NewestSegment(NamedTuple):
+    """The newest segment that an origin has of an MPD without a timeline."""
+
+    uri: str  # empty: it has none of those that players request
+    is_on_time: bool
+
+
+@dataclass(slots=True)
+class Output:
+    """Whether the encoder of an MPD without a timeline writes segments. It may lag, as long as it goes on."""
+
+    newest: NewestSegment
+    seen_at: float
+    since: float  # when `newest` was first seen
+    has_advanced: bool = False
+
+    def on_newest(self, newest: NewestSegment | None, now: float) -> None:
+        """Record a probe. One without a clear result (None) does not change `has_stopped`."""
+        if newest is None:
+            self.since += now - self.seen_at
+        elif newest.uri not in ("", self.newest.uri):
+            self.since = now
+            self.has_advanced = True
+        self.newest = newest or self.newest
+        self.seen_at = now
+
+    def has_stopped(self, segment_s: float, *, needs_proof: bool) -> bool:
+        """Whether it writes nothing; with `needs_proof`, also if it lags and has not been seen to advance."""
+        if self.newest.is_on_time:
+            return False
+        return self.seen_at - self.since >= DEAD_TARGETS * segment_s or (
+            needs_proof and not self.has_advanced
+        )
+
+
+@dataclass(slots=True)
+class Served:
+    """The playlist that viewers get."""
+
+    timeline: Timeline | None = None
+    origin: str = ""
+    advanced_at: float = 0.0
+    seen_at: float = 0.0  # of the latest fill
+    problem: Reason = Reason.FROZEN  # if nothing new comes
+
+    def on_fill(self, problem: Reason, at: float) -> None:
+        """A fill has ended, with or without a playlist."""
+        self.seen_at = max(at, self.seen_at)
+        self.problem = problem
+
+    def on_version(self, origin: str, timeline: Timeline, at: float) -> Version:
+        """Take over a version, unless it is outdated."""
+        old = self.timeline
+        version = Version.NEWER
+        if old:
+            version = compare(timeline, old, at - self.advanced_at, is_other_origin=origin != self.origin)
+        if version is not Version.OUTDATED:
+            if old is None or _has_new_media(timeline, old):
+                self.advanced_at = at
+            self.timeline = timeline
+            self.origin = origin
+        return version
+
+    def can_continue(self, origin: str, timeline: Timeline, at: float) -> bool:
+        """Whether viewers can go on with a version of an origin. They can if they have none yet."""
+        old = self.timeline
+        stalled_s = at - self.advanced_at
+        if old is None or (origin == self.origin and extends(timeline, old, stalled_s)):
+            return True
+        return continues(timeline, old, stalled_s)
+
+    @property
+    def trouble(self) -> Reason | None:
+        """What was wrong at the latest fill of a live playlist, if anything."""
+        if not (self.timeline and self.timeline.is_live):
+            return None
+        is_late = (
+            self.seen_at - self.advanced_at >= self.timeline.lead_s + DEAD_TARGETS * self.timeline.target_s
+        )
+        return self.problem if is_late or self.problem is not Reason.FROZEN else None
+
+    @property
+    def late_at(self) -> float:
+        """From when its next segment or part is late."""
+        return self.advanced_at + self.timeline.late_s if self.timeline else math.inf
+
+    def is_due(self, now: float) -> bool:
+        """Whether it is live, and should have a new segment by now."""
+        live = self.timeline
+        return (
+            live is not None
+            and live.is_live
+            and now - self.advanced_at >= live.lead_s + _DUE * live.segment_s
+        )
+
+    def stuck(self) -> Stuck | None:
+        """Why viewers have got nothing new for too long; None if they have, or the playlist is not live."""
+        live = self.timeline
+        stalled_s = self.seen_at - self.advanced_at
+        if not (live and live.is_live) or stalled_s < live.lead_s + _STUCK_TARGETS * live.target_s:
+            return None
+        return Stuck(self.origin, self.problem, self.advanced_at)
+
+
+@dataclass(slots=True)
+class Sighting:
+    """What one origin has shown of the playlist."""
+
+    origin: str
+    seen_at: float  # of its latest answer or failure
+    good_at: float  # when it last advanced in a way that viewers can follow
+    advanced_at: float  # when it last advanced in any way
+    timeline: Timeline | None = None  # the newest
+    latest: Timeline | None = None  # of the latest answer that had one, which may be outdated
+    problem: Reason | None = None  # of the latest answer, other than standing still
+    proven_at: float = math.inf  # when it was first seen to advance, since it last failed or stood still
+    level_checks: int = 0  # answers in a row that were not behind what viewers have
+
+    @property
+    def is_standing(self) -> bool:
+        """Whether its next segment or part was late or blank at its latest answer."""
+        timeline = self.timeline or Timeline()
+        return timeline.is_blank or self.seen_at - self.advanced_at >= timeline.late_s
+
+    @property
+    def is_live(self) -> bool:
+        """Whether it may advance, with whatever numbers."""
+        if self.timeline is None or self.problem not in (None, Reason.RESTARTED):
+            return False
+        return self.timeline.is_live and not self.is_standing
+
+    @property
+    def is_unproven(self) -> bool:
+        """Whether it may advance, but has not been seen to."""
+        return self.is_live and self.proven_at == math.inf
+
+    @property
+    def has_nothing(self) -> bool:
+        """Whether its latest answer had no playlist."""
+        return self.problem in (Reason.GONE, Reason.FAILING)
+
+    @property
+    def trouble(self) -> Reason | None:
+        """What is wrong with it, if anything."""
+        return self.problem or (Reason.FROZEN if self.is_standing else None)
+
+    def on_answer(self, timeline: Timeline, served: Served, unmodified_s: float, *, is_current: bool) -> None:
+        """It had a version at `seen_at`. `unmodified_s` is what its header says; it counts for the first one only."""
+        advanced_at = self.advanced_at
+        failure = self.problem if self.has_nothing else None
+        was_live = any(version and version.is_live for version in (self.timeline, served.timeline))
+        is_progress = self._advance(timeline, unmodified_s)
+        self.latest = timeline
+        if self.is_standing:
+            self.proven_at = math.inf
+        if not timeline.is_live and (was_live or self.problem is Reason.ENDED):
+            self.problem = Reason.ENDED
+        else:
+            self.problem = (
+                None if served.can_continue(self.origin, timeline, self.seen_at) else Reason.RESTARTED
+            )
+        is_behind = served.timeline is not None and served.timeline.is_after(timeline)
+        if is_current and is_behind and not self.problem:  # viewers have more, so it has not recovered
+            self.advanced_at = advanced_at
+            self.problem = failure
+        elif is_progress and not self.problem:
+            self.good_at = self.advanced_at
+        self.level_checks = 0 if is_behind else self.level_checks + 1
+
+    def accept(self) -> None:
+        """Its numbers count from now on."""
+        self.good_at = self.advanced_at
+        self.problem = None
+
+    def _advance(self, timeline: Timeline, unmodified_s: float) -> bool:
+        """Take over a version, unless it is outdated. Returns whether it is the first, or shows progress."""
+        old = self.timeline
+        now = self.seen_at
+        if old and compare(timeline, old, now - self.advanced_at) is Version.OUTDATED:
+            return False
+        self.timeline = timeline
+        if old is None:
+            self.advanced_at = now - (unmodified_s if timeline.is_live and timeline.end is not None else 0.0)
+        elif _has_new_media(timeline, old) or not timeline.is_live:
+            self.advanced_at = now
+            self.proven_at = min(now, self.proven_at)
+        else:
+            return False
+        return True
+
+
+def _has_new_media(new: Timeline, old: Timeline) -> bool:
+    return not new.is_blank and (old.is_blank or has_advanced(new, old))

@@ -1,0 +1,103 @@
+"""How viewers share a cluster that cannot send everybody the bitrate that they want.
+
+A node that knows its bandwidth reports two capacities: at the wanted bitrates, and at the lowest. Between them, it has
+room for as many viewers as can each get the fair share: a little less than the cluster's bandwidth over its viewers.
+So some node always has room, a crowd spreads until all zones have a similar quality, and few viewers have to move.
+"""
+
+import math
+from collections import deque
+from collections.abc import Iterable
+from dataclasses import replace
+from typing import NamedTuple
+
+from msgspec import structs
+
+from edge.decide.overload.policy import is_last_resort
+from edge.model import Load
+from edge.state.view import ClusterView, NodeView
+
+WANTED_KBPS = math.inf
+LOWEST_KBPS = 0.0
+_UNEVEN = 1.15  # a zone keeps its viewers until it is so much fuller than the mean
+_STEP = 1.03  # between two fair shares, since each needs new routing tables
+# Viewers of other zones get only these parts of a node's room, and of `capacity_max`. The rest is for its own zone.
+_OVERFLOW_ROOM = 0.9
+_OVERFLOW_MAX = 0.95
+_LADDER_MAX = 32  # `capacity_max` over `capacity`; it bounds what a false report gains
+_AHEAD_S = 30.0  # until the slowest players have followed a cap
+_GROWTH_MIN = 1.01
+_GROWTH_MAX = 1.15  # a steeper rise is a step, which says little about what follows
+
+
+class Offer(NamedTuple):
+    """The terms on which nodes have room for a new viewer."""
+
+    kbps: float = WANTED_KBPS  # of a node's bandwidth, for each of its viewers
+    zone: str = ""  # of the viewer; empty if it has no nodes
+
+    def capacity(self, load: Load, zone: str = "", *, has_arrived: bool = False) -> int:
+        """That of a node in a zone. A viewer who `has_arrived` there is not moved again for a small gain."""
+        if load.capacity_max <= load.capacity:
+            return load.capacity
+        viewers = max(load.capacity, load.bandwidth_kbps / self.kbps) if self.kbps else math.inf
+        viewers_max: float = min(load.capacity_max, _LADDER_MAX * load.capacity)
+        if self.zone and self.zone != zone:
+            viewers *= 1 if has_arrived else _OVERFLOW_ROOM
+            viewers_max *= _OVERFLOW_MAX
+        return round(min(viewers, viewers_max))
+
+    def applied_to(self, node: NodeView) -> NodeView:
+        """A node as if it had reported that capacity."""
+        report = node.load
+        if (
+            report is None
+            or (capacity := self.capacity(report.value, node.member.zone)) == report.value.capacity
+        ):
+            return node
+        load = structs.replace(report.value, capacity=capacity)
+        return replace(node, load=structs.replace(report, value=load))
+
+
+def loads_with_bandwidth(view: ClusterView) -> list[Load]:
+    """The loads of the nodes that know their bandwidth, and serve normally."""
+    return [
+        node.load.value
+        for node in view.nodes
+        if node.load and node.load.value.bandwidth_kbps and node.takes_viewers and not is_last_resort(node)
+    ]
+
+
+def fair_kbps(loads: Iterable[Load]) -> float:
+    """The fair share. A node that is full at any bitrate does not count, however much bandwidth it has left."""
+    usable = [load for load in loads if load.streams < _OVERFLOW_MAX * load.viewers_max]
+    if not usable:
+        return LOWEST_KBPS
+    viewers = sum(load.streams for load in usable) + 1
+    kbps = sum(load.bandwidth_kbps for load in usable) / viewers / _UNEVEN
+    return _STEP ** math.floor(math.log(kbps, _STEP))
+
+
+def at_fair_share(view: ClusterView) -> ClusterView:
+    """The view with each node's capacity at the fair share."""
+    if not (loads := loads_with_bandwidth(view)):
+        return view
+    return replace(view, nodes=tuple(map(Offer(fair_kbps(loads)).applied_to, view.nodes)))
+
+
+class Growth:
+    """Foresees how the audience of a node grows until its players have followed a cap."""
+
+    def __init__(self) -> None:
+        self._history = deque[tuple[float, int]]()  # the viewers of the cluster, by time
+
+    def update(self, loads: list[Load], scheduled_per_s: float, now: float) -> float:
+        """The factor. It is 1 while the cluster has room, since a full node then sends new viewers elsewhere."""
+        viewers = sum(load.streams for load in loads)
+        self._history.append((now, viewers))
+        while self._history[0][0] < now - _AHEAD_S:
+            self._history.popleft()
+        more = max(viewers - self._history[0][1], scheduled_per_s * _AHEAD_S)
+        factor = min(_GROWTH_MAX, 1 + more / max(1, viewers))
+        is_filling = viewers * factor * _UNEVEN >= sum(load.capacity for load in loads)
+        return factor if is_filling and factor >= _GROWTH_MIN else 1.0

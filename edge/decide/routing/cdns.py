@@ -1,0 +1,195 @@
+"""Other CDNs: which one a new session gets, and how many viewers this node may send to each.
+
+Nodes decide alone. Each uses an equal part of a CDN's bound, so all together stay within it. Members that cannot be
+reached keep their part: on the other side of a network partition they may still send viewers there. A node that joins
+or restarts gets its part little by little, while the viewers stop counting who were sent there before.
+"""
+
+import math
+from collections.abc import Callable, Iterable
+from enum import Enum
+from typing import NamedTuple
+
+from edge.config.cdns import Cdn
+from edge.decide.routing.shards import hash_fraction
+from edge.model import Status, generation_of
+from edge.state.view import ClusterView
+from edge.state.viewers.throughput_reports import ThroughputReports
+
+HYSTERESIS = 0.02  # viewers return to nodes once one has this much of its capacity free
+SESSIONS_MAX = 500_000  # viewers that a node counts at one CDN
+UNHEALTHY_AFTER = 2  # failed checks in a row
+_STARTED_TOGETHER_S = 600  # nodes whose starts differ by less began with the cluster
+
+
+class Need(Enum):
+    """Why a new session gets another CDN. The value is the name in metrics."""
+
+    SHARE = "share"  # a fixed part of all viewers
+    OVERFLOW = "overflow"  # no node has room
+    FAILOVER = "failover"  # no node is available
+
+
+# The roles that meet the other needs, in the order of preference.
+_ROLES = {
+    Need.OVERFLOW: ("overflow",),
+    Need.FAILOVER: ("failover", "overflow"),
+}
+
+
+class CdnQuery(NamedTuple):
+    """A new session."""
+
+    viewer: str
+    service: str = ""  # empty: no service has its path
+    may_use: Callable[[Cdn], bool] = lambda _: True  # whether the viewer's token allows a CDN
+
+
+class Membership(NamedTuple):
+    """What the part of a node depends on."""
+
+    members: int = 1  # each may use an equal part of a CDN's bound
+    joined_s: float = math.inf  # since this node joined the running cluster; infinite if it began with it
+
+    @classmethod
+    def of(cls, view: ClusterView, age_s: float) -> Membership:
+        """That of the node that has the view; `age_s` is the time since it started."""
+        members = [node.member for node in view.nodes if node.member.status is not Status.LEFT]
+        starts = {member.name: generation_of(member.incarnation) for member in members}
+        later_s = starts.get(view.self_name, 0) - min(starts.values(), default=0)
+        return cls(max(1, len(members)), age_s if later_s > _STARTED_TOGETHER_S else math.inf)
+
+
+def viewers_max(cdn: Cdn, node: Membership) -> float:
+    """How many viewers a node may have at a CDN at a time."""
+    if not cdn.max_mbps:
+        return math.inf
+    return cdn.max_mbps * 1000 / cdn.viewer_kbps / node.members * min(1.0, node.joined_s / cdn.session_s)
+
+
+class CdnState:
+    """One CDN as this node sees it."""
+
+    def __init__(self, cdn: Cdn) -> None:
+        self.cdn = cdn
+        self.checks = 0
+        self.checks_failed = 0
+        self.failed_in_row = 0
+        self.sent = dict.fromkeys(Need, 0)  # viewers that this node sent there
+        self.full = 0  # viewers who did not get it, because this node's part of the bound is used up
+        self.denied = 0  # viewers who did not get it, because they may not have its token or stream
+        self.reports = ThroughputReports()  # for operators; no choice depends on them
+        self._sessions: dict[str, float] = {}  # by viewer, when it began; the oldest first
+
+    @property
+    def healthy(self) -> bool:
+        """Whether viewers may be sent there."""
+        return self.failed_in_row < UNHEALTHY_AFTER
+
+    @property
+    def is_fallback(self) -> bool:
+        """Whether steered players may use it."""
+        return self.healthy and self.cdn.role != "share" and self.cdn.signing == "none"
+
+    def on_check(self, *, healthy: bool) -> None:
+        """Note the result of a health check."""
+        self.checks += 1
+        self.checks_failed += not healthy
+        self.failed_in_row = 0 if healthy else self.failed_in_row + 1
+
+    def viewers(self, now: float) -> int:
+        """Viewers redirected to the CDN by this node in the last `session_s`; 0 without a bound."""
+        while self._sessions:
+            viewer, began = next(iter(self._sessions.items()))
+            if now - began < self.cdn.session_s:
+                break
+            del self._sessions[viewer]
+        return len(self._sessions)
+
+    def add(self, viewer: str, node: Membership, now: float) -> bool:
+        """Count a viewer, unless this node's part of the bound is used up. A viewer counts only once."""
+        if not self.cdn.max_mbps:
+            return True
+        viewers = self.viewers(now)
+        if viewer not in self._sessions and viewers + 1 > min(SESSIONS_MAX, viewers_max(self.cdn, node)):
+            self.full += 1
+            return False
+        self._sessions.setdefault(viewer, now)
+        return True
+
+    def room(self, node: Membership, now: float) -> float:
+        """How many more viewers all members together may send there, if the others sent as many as this node."""
+        return node.members * max(0.0, viewers_max(self.cdn, node) - self.viewers(now))
+
+
+class CdnSelector:
+    """The other CDNs of one node."""
+
+    def __init__(self, cdns: Iterable[Cdn] = ()) -> None:
+        self.states: tuple[CdnState, ...] = ()
+        self._overflowing: set[float] = set()  # load limits at which no node had room
+        self.replace(cdns)
+
+    def replace(self, cdns: Iterable[Cdn]) -> None:
+        """Use these CDNs from now on. Those with a known name keep their counts."""
+        known = {state.cdn.name: state for state in self.states}
+        states = []
+        for cdn in cdns:
+            state = known.get(cdn.name) or CdnState(cdn)
+            state.cdn = cdn
+            states.append(state)
+        self.states = tuple(states)
+
+    def choose(self, need: Need, query: CdnQuery, node: Membership, now: float) -> Cdn | None:
+        """The CDN for a new session, and count it there; None if none is healthy and below its bound."""
+        fitting = [state for state in self.states if state.cdn.serves(query.service)]
+        if need is Need.SHARE:
+            candidates = _with_share(fitting, query.viewer)
+        else:
+            candidates = [state for role in _ROLES[need] for state in fitting if state.cdn.role == role]
+        for state in candidates:
+            if state.healthy and not query.may_use(state.cdn):
+                state.denied += 1
+            elif state.healthy and state.add(query.viewer, node, now):
+                state.sent[need] += 1
+                return state.cdn
+        return None
+
+    def fallbacks(self, shard: str, viewers: int, node: Membership, now: float) -> tuple[Cdn, ...]:
+        """The CDNs that steered players may use when their nodes fail.
+
+        A CDN is named for so many shards that, of all `viewers`, those in them would stay within its bound.
+        """
+        return tuple(
+            state.cdn
+            for state in self.states
+            if state.is_fallback
+            and hash_fraction(f"{state.cdn.name} {shard}") * viewers < state.room(node, now)
+        )
+
+    @property
+    def has_overflow(self) -> bool:
+        """Whether some CDN is meant for sessions that find no room."""
+        return any(state.cdn.role == "overflow" for state in self.states)
+
+    def room_limit(self, load_limit: float) -> float:
+        """The load up to which nodes get new sessions: lower than `load_limit` while a CDN gets those without room."""
+        return load_limit * (1 - HYSTERESIS) if load_limit in self._overflowing else load_limit
+
+    def on_room(self, load_limit: float, *, found: bool) -> None:
+        """Note whether a node had room for a new session at `room_limit`."""
+        if found:
+            self._overflowing.discard(load_limit)
+        elif self.has_overflow:
+            self._overflowing.add(load_limit)
+
+
+def _with_share(states: Iterable[CdnState], viewer: str) -> list[CdnState]:
+    """The CDN whose fixed share of the viewers includes this one, if there is one. All nodes give the same answer."""
+    shared = [state for state in states if state.cdn.role == "share"]
+    position = 100 * hash_fraction(f"cdn {viewer}") if shared else 0.0
+    for state in shared:
+        position -= state.cdn.percent
+        if position < 0:
+            return [state]
+    return []

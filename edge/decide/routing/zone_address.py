@@ -1,0 +1,104 @@
+"""Decisions about nodes that share a zone address. A proxy or the network decides which of them gets a request."""
+
+import re
+from collections import Counter
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
+
+from msgspec import structs
+
+from edge.decide.overload.policy import is_last_resort
+from edge.state.view import ClusterView, NodeView
+from edge.state.viewers.active import SAMPLE_SIZE, ViewerSample
+from edge.state.viewers.counts import HASHES
+
+_BUSY_LOAD = 0.5  # below this load a node keeps its whole weight
+_LOAD_BOUND = 1.1  # and also below this multiple of the mean load of its address
+_WEIGHT_STEP = 5  # percent; a proxy that hashes viewers moves some of them at each change
+_NOT_IN_NAMES = re.compile(r"[^A-Za-z0-9._-]+")
+
+
+def sharing_address(view: ClusterView) -> list[NodeView]:
+    """The other live nodes that have this node's zone address."""
+    me = view.node(view.self_name)
+    url = me.member.zone_url if me else ""
+    return [node for node in view.alive if node is not me and node.member.zone_url == url] if url else []
+
+
+def merge_by_address(nodes: Sequence[NodeView]) -> list[NodeView]:
+    """The nodes, with one in place of all that have the same zone and zone address. Its name is the address's host."""
+    merged = list[NodeView]()
+    groups = dict[tuple[str, str], list[NodeView]]()
+    for node in nodes:
+        url = node.member.zone_url
+        (groups.setdefault((node.member.zone, url), []) if url else merged).append(node)
+    return merged + [_merge(group) for group in groups.values()]
+
+
+def own_share(own: ViewerSample, others: Iterable[Collection[int]]) -> float | None:
+    """For how much each viewer counts at this node, so that the counts of all nodes add up to the distinct viewers.
+
+    A viewer that n nodes have seen counts 1/n at each. This is the mean over a sample; None if that is empty.
+
+    Args:
+        own: the sample of this node.
+        others: the hashes in the samples of the other nodes.
+    """
+    samples = [own, *others]
+    # Above the highest hash of a full sample, nothing is known about its node.
+    known_max = min((max(sample) for sample in samples if len(sample) >= SAMPLE_SIZE), default=HASHES)
+    nodes = Counter(viewer for sample in samples for viewer in dict.fromkeys(sample))
+    weights = {viewer: weight for viewer, weight in own.items() if viewer <= known_max}
+    total = sum(weights.values())
+    return sum(weight / nodes[viewer] for viewer, weight in weights.items()) / total if total else None
+
+
+def proxy_weight(view: ClusterView) -> int:
+    """The weight that a proxy should give this node, 1 to 100: never 0, because all nodes may be full or failing.
+
+    It follows the capacity, relative to the largest one. It falls while the node is fuller than the others.
+    """
+    me = view.node(view.self_name)
+    others = [node.load.value for node in sharing_address(view) if node.load and fitness(node) == 0]
+    if me is None or me.load is None or not others:
+        return 100
+    if is_last_resort(me):
+        return 1
+    own = me.load.value
+    mean_load = sum(load.streams for load in (own, *others)) / sum(load.capacity for load in (own, *others))
+    weight = own.capacity / max(load.capacity for load in (own, *others))
+    if own.ratio > (load_max := max(_BUSY_LOAD, _LOAD_BOUND * mean_load)):
+        weight *= load_max / own.ratio
+    return max(1, _WEIGHT_STEP * round(100 * weight / _WEIGHT_STEP))
+
+
+def fitness(node: NodeView) -> int:
+    """0 for a node that serves normally, and more the less it is of use to viewers."""
+    if node.takes_viewers:
+        return int(is_last_resort(node))
+    return 2 + node.member.status
+
+
+def address_name(url: str) -> str:
+    """The name of a zone address, as a node and as a pathway."""
+    return _NOT_IN_NAMES.sub("-", url.partition("://")[2]).strip("-.")
+
+
+def _merge(nodes: list[NodeView]) -> NodeView:
+    """One node with the sums of the fittest ones, and the shortest link."""
+    best = min(map(fitness, nodes))
+    fittest = [node for node in nodes if fitness(node) == best]
+    first = min(fittest, key=lambda node: (node.load is None, node.level))
+    name = address_name(first.member.zone_url)
+    loads = [node.load.value for node in fittest if node.load]
+    report = first.load
+    if report:
+        streams = sum(load.streams for load in loads)
+        capacity = sum(load.capacity for load in loads)
+        report = structs.replace(
+            report, value=structs.replace(report.value, streams=streams, capacity=capacity)
+        )
+    link = min(
+        (node.link for node in fittest if node.link), key=lambda candidate: candidate.rtt_s, default=None
+    )
+    return replace(first, member=structs.replace(first.member, name=name), load=report, link=link)

@@ -1,0 +1,233 @@
+"""Chooses the zone in which a session begins: for answers in DNS, and for the node at which the viewer then arrives.
+
+Each zone has an intake: the share that it takes of the viewers who are offered to it. Viewers are offered to the zones
+in the order of HTTP routing, nearest first. The intake falls gradually with the load, so a zone that fills settles at
+the load at which as many viewers come as go. A threshold would send all of them back and forth.
+
+Nothing here depends on which node asks, so name servers with equal views give equal answers.
+"""
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import NamedTuple
+from zlib import crc32
+
+from edge.decide.orders.event_capacity import cluster_capacity, zone_shares
+from edge.decide.orders.schedule import ScheduledEvent
+from edge.decide.overload.admission import Priority, load_limit
+from edge.decide.overload.fair_share import at_fair_share
+from edge.decide.routing import Place, RouteQuery
+from edge.decide.routing.policy import BUSY_SHARE
+from edge.decide.routing.reroutes import Reroute
+from edge.decide.routing.tiers import Layout, NodePlacement, zone_regions
+from edge.decide.routing.zone_address import fitness
+from edge.decide.viewers.sites import Position, distance_km, zone_positions
+from edge.state.view import ClusterView, NodeView
+
+# Loads are viewers over the number from which on a zone is full.
+FILLING_LOAD = 0.7  # above this, and above the mean load, the intake falls
+_RAMP = 0.1  # so much higher it is 0; the rest is for answers that are still cached
+_SHORTEST_TTL = 1 / 3  # of the usual one
+_SPREAD = 0x9E3779B1  # 2^32 over the golden ratio: mixes the bits of a checksum
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Zone:
+    """The sums of one zone."""
+
+    name: str
+    region: str
+    position: Position | None
+    addresses: tuple[str, ...]  # of the nodes that have its capacity
+    capacity: float  # viewers from which on it is full; 0: it takes none
+    viewers: int  # also those of draining nodes; without capacity, all that it had at last
+    expected: float  # viewers at the peak of the scheduled events that are near
+    intake: float = 0.0
+    overflow_intake: float = 0.0  # for overflow from other zones; it reaches 0 before `intake` falls
+    reason: str = "has no node that takes viewers"  # for the intake
+
+    @property
+    def load(self) -> float:
+        """Viewers over capacity; 1 without capacity."""
+        return self.viewers / self.capacity if self.capacity else 1.0
+
+
+class Split(NamedTuple):
+    """Where the viewers of one place go."""
+
+    shares: tuple[tuple[Zone, float], ...]  # the nearest zone first; they add up to 1
+    ttl_factor: float  # 1 for the usual TTL
+
+    def zone_for(self, client: bytes) -> Zone:
+        """The zone for a subnet or resolver. If shares change a little, few clients get another one."""
+        point = (crc32(client) * _SPREAD & 0xFFFFFFFF) / 2**32
+        for zone, share in self.shares:
+            if (point := point - share) < 0:
+                return zone
+        return self.shares[-1][0]
+
+    def ttl_s(self, usual_s: int) -> int:
+        """The TTL of its answers."""
+        return max(1, round(usual_s * self.ttl_factor))
+
+
+def sum_zones(view: ClusterView, full_load: float, events: Iterable[ScheduledEvent] = ()) -> tuple[Zone, ...]:
+    """The zones that have addresses, by name. Only the fittest nodes have capacity, even if these are unreachable.
+
+    Args:
+        view: the cluster.
+        full_load: share of its capacity from which on a node gets no new viewers.
+        events: that are running or about to begin.
+    """
+    nodes = nodes_for_viewers(at_fair_share(view))
+    best = min(map(fitness, nodes), default=0)
+    regions = zone_regions(view)
+    positions = zone_positions(node.member for node in nodes)
+    audiences = [(event.peak, zone_shares(event, cluster_capacity(view, full_load))) for event in events]
+    by_zone: dict[str, list[NodeView]] = {}
+    for node in nodes:
+        by_zone.setdefault(node.member.zone, []).append(node)
+    zones = []
+    for name, members in sorted(by_zone.items()):
+        fittest = [node for node in members if fitness(node) == best]
+        zone = Zone(
+            name=name,
+            region=regions.get(name, ""),
+            position=positions.get(name),
+            addresses=zone_addresses(fittest),
+            capacity=sum(_capacity(node, full_load) for node in fittest),
+            viewers=sum(
+                node.load.value.streams for node in members if node.load and (node.alive or not fittest)
+            ),
+            expected=sum(peak * shares.get(name, 0.0) for peak, shares in audiences),
+        )
+        zones.append(zone)
+    return _with_intakes(zones) if zones else ()
+
+
+def nodes_for_viewers(view: ClusterView) -> list[NodeView]:
+    """The nodes that DNS may lead viewers to, in whatever state they are.
+
+    If any has IPv4, those without it are left out: resolvers would give their empty answer to all viewers.
+    """
+    # Before its first report, nobody knows whether a live node is ready.
+    known = (node for node in view.nodes if (node.load.value.capacity if node.load else not node.alive))
+    nodes = [node for node in known if node.member.zone_ips]
+    return [node for node in nodes if any(":" not in ip for ip in node.member.zone_ips)] or nodes
+
+
+def zone_addresses(nodes: Iterable[NodeView]) -> tuple[str, ...]:
+    """The addresses at which viewers reach some nodes, sorted."""
+    return tuple(sorted({address for node in nodes for address in node.member.zone_ips}))
+
+
+class ZoneChoice:
+    """Decisions for one result of `sum_zones`."""
+
+    def __init__(self, zones: Sequence[Zone]) -> None:
+        self.zones: Mapping[str, Zone] = {zone.name: zone for zone in zones}
+        self._layout: Layout | None = None
+
+    def keeps(self, here: str, place: Place) -> bool:
+        """Whether the zone `here` serves a new viewer from `place`, and does not redirect them to a nearer zone."""
+        zone = self.zones.get(here)
+        home = self.zones.get(place.zone)
+        return zone is not None and (zone.intake == 1 or zone.intake > (home.intake if home else 0))
+
+    def rerouted(self, zone: Zone, reroute: Reroute | None, client: bytes) -> Zone:
+        """Where a subnet or resolver goes that would get `zone` without the reroute of its place."""
+        other = self.zones.get(reroute.zone_for(client.hex(), zone.name)) if reroute else None
+        return other if other and other.load < 1 else zone
+
+    def tiers(self, place: Place) -> list[list[Zone]]:
+        """The zones with capacity, in groups that are equally near to a place, the nearest first."""
+        layout = self._layout = self._layout or _layout_of(list(self.zones.values()))
+        tiers = layout.tiers(RouteQuery("", place.zone, region=place.region))
+        return [[self.zones[layout.zones[index]] for index in tier.zones] for tier in tiers]
+
+    def split(self, place: Place) -> Split:
+        """Divide the viewers of a place among the zones, of which there must be some."""
+        tiers = self.tiers(place)
+        home = self.zones.get(place.zone)
+        is_lost = home is not None and not home.capacity
+        shares = _share_lost(tiers, home.viewers) if home and is_lost else _share_new(tiers)
+        zones = tuple((self.zones[name], share) for name, share in shares.items())
+        load = max(candidate.load for candidate in (*tiers[0], *(zone for zone, _ in zones)))
+        calm = 0.0 if is_lost else _falling(load, BUSY_SHARE, FILLING_LOAD + _RAMP)
+        return Split(zones, _SHORTEST_TTL + calm * (1 - _SHORTEST_TTL))
+
+
+def _capacity(node: NodeView, full_load: float) -> float:
+    return node.load.value.capacity * load_limit(Priority.LIVE, full_load, node.level) if node.load else 1.0
+
+
+def _with_intakes(zones: Sequence[Zone]) -> tuple[Zone, ...]:
+    capacity = sum(zone.capacity for zone in zones)
+    filling_load = max(FILLING_LOAD, sum(zone.viewers for zone in zones if zone.capacity) / capacity)
+    peak_load = max(1.0, sum(zone.expected for zone in zones) / capacity)
+
+    def with_intake(zone: Zone) -> Zone:
+        now = _falling(zone.load, filling_load, min(1.0, filling_load + _RAMP))
+        # Sessions stay where they begin, so a zone that is too small for an event shares it from the start.
+        at_peak = round(peak_load * zone.capacity / zone.expected, 3) if zone.expected else 1.0
+        if at_peak < now:
+            return replace(zone, intake=at_peak, reason=f"expects {zone.expected:,.0f} viewers for an event")
+        overflow = _falling(zone.load, filling_load - _RAMP, min(1.0, filling_load))
+        reason = "is full" if zone.load >= 1 else f"is above a load of {filling_load:.0%}"
+        return replace(zone, intake=now, overflow_intake=overflow, reason="has room" if now == 1 else reason)
+
+    return tuple(with_intake(zone) if zone.capacity else zone for zone in zones)
+
+
+def _falling(load: float, begin: float, end: float) -> float:
+    """1 up to the load `begin`, 0 from `end` on, and a straight line between them."""
+    return 0.0 if load >= end else 1.0 if load <= begin else round((end - load) / (end - begin), 2)
+
+
+def _share_new(tiers: Sequence[Sequence[Zone]]) -> dict[str, float]:
+    """The shares of new sessions. What no zone takes stays near: nodes send it to another CDN, or refuse it."""
+    shares = dict[str, float]()
+    left = 1.0
+    for tier in tiers:
+        intakes = {zone: zone.intake if tier is tiers[0] else zone.overflow_intake for zone in tier}
+        left -= _add(shares, left * max(intakes.values()), intakes)
+    left -= _add(shares, left, {zone: zone.overflow_intake for tier in tiers for zone in tier})
+    _add(shares, left, dict.fromkeys(tiers[0], 1.0))
+    return shares
+
+
+def _share_lost(tiers: Sequence[Sequence[Zone]], viewers: int) -> dict[str, float]:
+    """The shares of the viewers of a lost zone. They all come at once, before any load shows it."""
+    shares = dict[str, float]()
+    left = 1.0
+    for tier in tiers:
+        intakes = {zone: zone.intake for zone in tier}
+        room = sum(zone.intake * (zone.capacity - zone.viewers) for zone in tier)
+        left -= _add(shares, min(left * max(intakes.values()), room / max(1, viewers)), intakes)
+    _add(shares, left, {zone: 1.0 for tier in tiers for zone in tier})
+    return shares
+
+
+def _add(shares: dict[str, float], share: float, intakes: Mapping[Zone, float]) -> float:
+    """Divide a share among zones, by capacity and intake. Returns it, or 0 if they take nothing."""
+    weights = {zone.name: zone.capacity * intake for zone, intake in intakes.items() if intake and share > 0}
+    total = sum(weights.values())
+    for name, weight in weights.items():
+        shares[name] = shares.get(name, 0.0) + share * weight / total
+    return share if weights else 0.0
+
+
+def _layout_of(zones: Sequence[Zone]) -> Layout:
+    """Each zone counts as one node. Distances are those on the globe, because round trips differ by name server."""
+    positions = {zone.name: zone.position for zone in zones if zone.position}
+    distances = {
+        name: {
+            other: round(2 * math.log2(1 + distance_km(here, there))) for other, there in positions.items()
+        }
+        for name, here in positions.items()
+    }
+    placements = tuple(
+        NodePlacement(zone.name, zone.name, zone.region, "", 1.0) for zone in zones if zone.capacity
+    )
+    return Layout(placements, {zone.name: zone.region for zone in zones}, distances)

@@ -1,0 +1,165 @@
+"""The health of viewers: what one node reports, and the sums of the cluster.
+
+The alert and the dashboards have the same thresholds.
+"""
+
+from collections import Counter
+from collections.abc import Container, Iterable, Mapping
+from dataclasses import dataclass, field
+
+from edge.decide.overload.caps import Limit
+from edge.decide.viewers.quality import FRESH_S, Place
+from edge.model import NO_HEALTH, PLACES_TOLD, PlaceHealth
+from edge.state.view import ClusterView
+from edge.state.viewers.session_health import State
+
+WARNING_SHARE = 0.01
+CRITICAL_SHARE = 0.05
+OK, WARNING, CRITICAL = LEVELS = ("ok", "warning", "critical")
+TROUBLED_MIN = 5  # viewers; fewer may have trouble of their own, such as a forgotten tab
+UNREACHABLE = "unreachable"  # a reason of trouble, besides those of `PlaceHealth.troubled`
+
+
+@dataclass(slots=True)
+class Tally:
+    """Viewers, including those who have vanished, and how many of them are in trouble, by reason."""
+
+    viewers: int = 0
+    reasons: Counter[str] = field(default_factory=Counter)
+
+    @property
+    def troubled(self) -> int:
+        """The sum of all reasons."""
+        return self.reasons.total()
+
+    @property
+    def share(self) -> float:
+        """Of the viewers in trouble, 0 to 1."""
+        return self.troubled / max(1, self.viewers, self.troubled)
+
+
+@dataclass(slots=True)
+class OtherSide:
+    """The nodes beyond a partition. They may serve their viewers, or have lost power together."""
+
+    nodes: Counter[str] = field(default_factory=Counter)  # by zone
+    viewers: int = 0  # in their last reports
+    missing: int = 0  # those who have not appeared on this side; see `edge.decide.viewers.vanished`
+
+
+@dataclass(slots=True)
+class ClusterHealth:
+    """The sums of all nodes; in a large cluster, those of one region."""
+
+    total: Tally = field(default_factory=Tally)
+    places: dict[Place, Tally] = field(default_factory=dict)
+    watching: int = 0
+    refused: Counter[str] = field(default_factory=Counter)  # by reason
+    stuck_streams: dict[str, set[str]] = field(default_factory=dict)  # with the zones
+    capped: Counter[Limit] = field(default_factory=Counter)
+    other_side: OtherSide = field(default_factory=OtherSide)
+
+    @property
+    def refused_share(self) -> float:
+        """Of all who watch or want to, 0 to 1."""
+        return self.refused.total() / max(1, self.watching + self.refused.total())
+
+    def troubled_places(self) -> list[tuple[Place, Tally]]:
+        """Where the trouble is; the place with most viewers in trouble comes first."""
+        fewest = 1 if self.total.share >= CRITICAL_SHARE else TROUBLED_MIN
+        found = [
+            item
+            for item in self.places.items()
+            if item[1].troubled >= fewest and item[1].share >= WARNING_SHARE
+        ]
+        return sorted(found, key=lambda item: (-item[1].troubled, item[0]))
+
+    def add(self, place: Place, viewers: int, reasons: Mapping[str, int]) -> None:
+        """Count viewers at a place."""
+        tally = self.places.setdefault(place, Tally())
+        tally.viewers += viewers
+        for counted in (tally, self.total):
+            counted.reasons += Counter(reasons)
+
+
+def level_of(share: float, viewers: int) -> str:
+    """One of `LEVELS`, for the share and the number of viewers that are in trouble or refused."""
+    if share >= CRITICAL_SHARE and viewers >= TROUBLED_MIN:
+        return CRITICAL
+    return WARNING if share >= WARNING_SHARE else OK
+
+
+def by_place(
+    viewers: Mapping[tuple[str, str, State], float], own: Place, vanished: int, viewers_min: int
+) -> tuple[PlaceHealth, ...]:
+    """The places of one node's viewers. The first is the node's zone, which also has those that do not fit.
+
+    Args:
+        viewers: by zone, provider and state.
+        own: the place of the node, for viewers whose place is unknown.
+        vanished: viewers of the node.
+        viewers_min: smaller places are not named, because that could reveal a single viewer's data.
+    """
+    places: dict[Place, dict[State, float]] = {}
+    for (zone, isp, state), count in viewers.items():
+        _add(places.setdefault((zone or own[0], isp or own[1]), {}), [(state, count)])
+    rest = places.pop((own[0], ""), {})
+    ranked = sorted(
+        places, key=lambda place: (-_troubled(places[place]), -sum(places[place].values()), place)
+    )
+    named = sorted(
+        [place for place in ranked if sum(places[place].values()) >= viewers_min][: PLACES_TOLD - 1]
+    )
+    for place, states in places.items():
+        if place not in named:
+            _add(rest, states.items())
+    return _health((own[0], ""), rest, vanished), *(_health(place, places[place], 0) for place in named)
+
+
+def cluster_health(
+    view: ClusterView, unreachable: Mapping[str, int], now: float, cut_off: Container[str] = ()
+) -> ClusterHealth:
+    """Add up the reports of all live nodes, and the vanished viewers of the others, which are given by node.
+
+    The nodes in `cut_off` are beyond a partition, so it is unknown whether their viewers are in trouble.
+    """
+    me = view.node(view.self_name)
+    sums = ClusterHealth()
+    for node in view.nodes:
+        lost = unreachable.get(node.name, 0)
+        if node.name in cut_off and not node.alive:
+            sums.other_side.nodes[node.member.zone] += 1
+            sums.other_side.viewers += max(lost, node.load.value.streams if node.load else 0)
+            sums.other_side.missing += lost
+        elif lost and not node.alive:
+            sums.add((node.member.zone, ""), lost, {UNREACHABLE: lost})
+        if not node.alive or (view.regions and me and node.member.region != me.member.region):
+            continue
+        sums.watching += node.load.value.streams if node.load else 0
+        health = node.quality.health if node.quality and now - node.quality.at < FRESH_S else NO_HEALTH
+        for place in health.places:
+            sums.add((place.zone, place.isp), place.viewers, place.troubled)
+        sums.refused += Counter(health.refused)
+        for cap in health.capped:
+            sums.capped[Limit(cap.kbps, cap.reason, (cap.zone, cap.isp))] += cap.viewers
+        for stream in health.stuck_streams:
+            sums.stuck_streams.setdefault(stream, set()).add(node.member.zone)
+    sums.total.viewers = sums.watching + sums.total.reasons["vanished"] + sums.total.reasons[UNREACHABLE]
+    return sums
+
+
+def _add(states: dict[State, float], counts: Iterable[tuple[State, float]]) -> None:
+    for state, count in counts:
+        states[state] = states.get(state, 0.0) + count
+
+
+def _troubled(states: Mapping[State, float]) -> float:
+    return sum(count for state, count in states.items() if state.is_trouble)
+
+
+def _health(place: Place, states: Mapping[State, float], vanished: int) -> PlaceHealth:
+    counted = (State.LATE, State.STUCK, State.FAILED, State.RECOVERED)
+    late, stuck, failed, recovered = (round(states.get(state, 0)) for state in counted)
+    return PlaceHealth(
+        *place, round(sum(states.values())) + vanished, late, stuck, failed, vanished, recovered
+    )

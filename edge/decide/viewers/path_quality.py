@@ -1,0 +1,164 @@
+"""The quality of a network path: how the viewers of one place do at one zone or at another CDN.
+
+Each address is one sample, however many sessions it has. The fewer samples there are, the larger a difference must be.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from edge.decide.viewers.quality import Place
+from edge.model import PATHS_TOLD, PathQuality, Status
+from edge.state.overload.traffic import round_to_two_digits
+from edge.state.view import ClusterView
+from edge.state.viewers.quality import STALLED_ADDRESSES_MIN
+
+# No node sees the requests at another CDN. There, the throughput that players report in steering requests counts,
+# and it is compared with what they report at the bad zone.
+CDN_PREFIX = "cdn:"
+REPORTED = "players:"
+
+_FRESH_S = 15.0  # nodes send a report at least every 10 s
+ADDRESSES_MIN = 3  # fewer say nothing about a goodput
+_POOR_MIN = 5  # addresses; fewer may have bad links of their own
+_POOR_SHARE = 0.25  # above the share at other places, and at least twice that
+_POOR_DEVIATION = 0.5  # standard deviation of one sample, at most
+_GAIN = 1.15  # a smaller one is not worth a move
+_LOG_DEVIATION = 0.8  # of the goodput of one address, since viewers have all kinds of screens
+_KBPS_MIN = 50  # so that a paused player does not outweigh the others
+
+
+class NetworkPath(NamedTuple):
+    """From a place to a source of video."""
+
+    place: Place
+    source: str  # a zone, `CDN_PREFIX` and a name, or `REPORTED`; in a node's own survey, empty for that node
+
+
+@dataclass(slots=True)
+class PathStats:
+    """Sums over the viewers on a path."""
+
+    viewers: float = 0.0
+    addresses: int = 0  # that were measured
+    poor: int = 0  # those that have just stalled, or get far less than they had
+    stalled: int = 0  # addresses that have just stalled; not sent in gossip
+    log_kbps: float = 0.0  # sum of the logarithms of their goodputs
+
+    @classmethod
+    def of_address(cls, kbps: float, *, has_stalled: bool = False, is_slow: bool = False) -> PathStats:
+        """One sample."""
+        return cls(0.0, 1, int(has_stalled or is_slow), int(has_stalled), math.log(max(kbps, _KBPS_MIN)))
+
+    @property
+    def kbps(self) -> int:
+        """The geometric mean of the goodputs; 0 without samples."""
+        return round(math.exp(self.log_kbps / self.addresses)) if self.addresses else 0
+
+    @property
+    def poor_share(self) -> float:
+        """From 0 to 1."""
+        return self.poor / max(1, self.addresses)
+
+    def add(self, other: PathStats) -> None:
+        """Add further viewers."""
+        self.viewers += other.viewers
+        self.addresses += other.addresses
+        self.poor += other.poor
+        self.stalled += other.stalled
+        self.log_kbps += other.log_kbps
+
+    def is_bad(self, others: PathStats) -> bool:
+        """Whether far more viewers do poorly here than at other places. What hits all is no fault of a path."""
+        if self.poor < _POOR_MIN or others.addresses < _POOR_MIN:
+            return False
+        margin = _POOR_DEVIATION * math.sqrt(1 / self.addresses + 1 / others.addresses)
+        return self.poor_share >= others.poor_share + max(others.poor_share, _POOR_SHARE + margin)
+
+    def is_better(self, other: PathStats, standard_errors: float = 1.0) -> bool:
+        """Whether viewers get clearly more here.
+
+        Stalls do not count: a node assumes a full buffer for each viewer who arrives, so any move would seem to help.
+        """
+        if min(self.addresses, other.addresses) < ADDRESSES_MIN:
+            return False
+        margin = standard_errors * _LOG_DEVIATION * math.sqrt(1 / self.addresses + 1 / other.addresses)
+        return self.kbps >= _GAIN * math.exp(margin) * other.kbps
+
+
+def sum_paths(parts: Iterable[tuple[NetworkPath, PathStats]]) -> dict[NetworkPath, PathStats]:
+    """The sums for each path."""
+    sums = dict[NetworkPath, PathStats]()
+    for path, stats in parts:
+        sums.setdefault(path, PathStats()).add(stats)
+    return sums
+
+
+def bad_paths(paths: Mapping[NetworkPath, PathStats]) -> set[NetworkPath]:
+    """Those that are bad, compared with the viewers of all other places."""
+    total = PathStats()
+    by_place = dict[Place, PathStats]()
+    for path, stats in paths.items():
+        if stats.viewers:  # not players' reports
+            total.add(stats)
+            by_place.setdefault(path.place, PathStats()).add(stats)
+    return {
+        path
+        for path, stats in paths.items()
+        if (own := by_place.get(path.place))
+        and stats.is_bad(PathStats(addresses=total.addresses - own.addresses, poor=total.poor - own.poor))
+    }
+
+
+def path_reports(
+    paths: Mapping[NetworkPath, PathStats], rerouted: Collection[Place], viewers_min: int
+) -> tuple[PathQuality, ...]:
+    """What a node tells the others, the most important first. Of a `rerouted` place, even a few viewers count."""
+    reports = [
+        PathQuality(
+            *path.place,
+            source=path.source,
+            viewers=round_to_two_digits(stats.viewers),
+            addresses=stats.addresses,
+            # One client can be a sample at each node.
+            poor=stats.poor if stats.poor >= STALLED_ADDRESSES_MIN else 0,
+            kbps=round_to_two_digits(stats.kbps),
+            is_rerouted=path.place in rerouted,
+        )
+        for path, stats in sorted(paths.items())
+        if stats.viewers >= viewers_min or path.place in rerouted
+    ]
+    reports.sort(key=lambda report: (not report.is_rerouted, -report.poor, -report.viewers))
+    return tuple(reports[:PATHS_TOLD])
+
+
+def cluster_paths(view: ClusterView, now: float) -> dict[NetworkPath, PathStats]:
+    """The sums of all nodes; in a large cluster, those of one region.
+
+    These reports spread more slowly than loads. Nodes without a fresh one count as if they were like their zone.
+    """
+    viewers = Counter[str]()  # by zone
+    reported = Counter[str]()
+    parts = list[tuple[NetworkPath, PathStats]]()
+    for node in view.nodes:
+        if node.member.status > Status.SUSPECT or node.quarantined:
+            continue
+        zone = node.member.zone
+        streams = node.load.value.streams if node.load else 0
+        viewers[zone] += streams
+        if node.quality and now - node.quality.at < _FRESH_S:
+            reported[zone] += streams
+            parts += (_read(report, zone) for report in node.quality.health.paths)
+    sums = sum_paths(parts)
+    for (_, source), stats in sums.items():
+        if reported[source]:
+            stats.viewers *= viewers[source] / reported[source]
+    return sums
+
+
+def _read(report: PathQuality, zone: str) -> tuple[NetworkPath, PathStats]:
+    log_kbps = report.addresses * math.log(max(report.kbps, _KBPS_MIN))
+    stats = PathStats(report.viewers, report.addresses, min(report.poor, report.addresses), 0, log_kbps)
+    return NetworkPath((report.zone, report.isp), report.source or zone), stats

@@ -1,0 +1,113 @@
+"""Finds viewers who have vanished from a node: they can no longer tell anybody that they stall.
+
+Viewers who leave do so one by one, and those who move appear at another node. So viewers count as vanished only
+
+- if their node stops answering, loses nearly all of them at once, or loses them while most are in trouble,
+- and as far as the whole cluster has fewer viewers than before.
+
+Times are monotonic seconds.
+"""
+
+from collections import deque
+from dataclasses import dataclass, field
+from functools import cached_property
+
+from edge.model import Status
+from edge.state.view import ClusterView
+from edge.state.viewers.active import VIEWER_TTL_S
+
+VANISHED_FOR_S = 120.0  # by then they have given up
+TROUBLED_SHARE = 0.5  # of a node's viewers; from then on, those who leave have given up
+_SILENT_S = 4.0  # for which the viewers of a node that does not answer have a buffer, and time to move
+_DROP_S = 8.0  # "at once": in this time,
+_DROP_TO = 0.2  # to this share,
+_DROP_FROM_MIN = 10  # from so many viewers
+_HISTORY_S = 30.0
+_STEADY = 0.7  # before a drop, the node had this share of the most that it has had in `_HISTORY_S`
+_BACK = 0.1  # if no more than this share of a node's viewers are missing, they have all come back
+
+
+@dataclass(frozen=True)
+class _Counts:
+    at: float
+    by_node: dict[str, int] = field(repr=False)
+
+    @cached_property
+    def total(self) -> int:
+        return sum(self.by_node.values())
+
+
+class VanishedViewers:
+    """Follows the viewers of all nodes. Call `update` about once a second."""
+
+    def __init__(self) -> None:
+        self._history = deque[_Counts]()
+        self._silent_since: dict[str, float] = {}
+        self._losses: dict[str, tuple[_Counts, float]] = {}  # by node: the counts before, and the time
+
+    def update(self, view: ClusterView, now: float, *, is_troubled: bool, may_lose: bool) -> dict[str, int]:
+        """Return the vanished viewers of this node and of those that do not answer, by node.
+
+        Args:
+            view: the cluster.
+            now: the time.
+            is_troubled: whether `TROUBLED_SHARE` of this node's viewers are in trouble.
+            may_lose: whether they have a reason to go: their stream has ended, or the node leaves.
+        """
+        me = view.self_name
+        counts = self._count(view, now)
+        losses = self._losses
+        for name, since in self._silent_since.items():
+            if not counts.by_node[name] and self._history and self._history[-1].by_node.get(name):
+                losses[name] = (self._fewest(since - _SILENT_S, since), now)
+        while self._history and self._history[0].at < now - _HISTORY_S:
+            self._history.popleft()
+        self._history.append(counts)
+        if me not in losses and self._has_dropped(me, now):
+            losses[me] = (self._fewest(now - VIEWER_TTL_S - _DROP_S, now - _DROP_S), now)
+        elif me not in losses and is_troubled:
+            losses[me] = (self._fewest(now - _SILENT_S, now), now)
+        vanished = dict[str, int]()
+        missing_shares = dict[float, float]()
+        for name, (before, since) in list(losses.items()):
+            if before.at not in missing_shares:
+                missing_shares[before.at] = _missing_share(before, counts)
+            had = before.by_node.get(name, 0)
+            missing = round(max(0, had - counts.by_node.get(name, 0)) * missing_shares[before.at])
+            is_back = missing <= _BACK * had and not (name == me and is_troubled)
+            is_explained = may_lose if name == me else name not in self._silent_since
+            if is_back or is_explained or now >= since + VANISHED_FOR_S:
+                del losses[name]
+            elif missing:
+                vanished[name] = missing
+        return vanished
+
+    def _count(self, view: ClusterView, now: float) -> _Counts:
+        members = [node for node in view.nodes if node.member.status is not Status.LEFT]
+        since = self._silent_since
+        self._silent_since = since = {
+            node.name: since.get(node.name, now) for node in members if not node.alive
+        }
+        last = self._history[-1].by_node if self._history else {}
+        by_node = {node.name: node.load.value.streams if node.load else 0 for node in members}
+        silent = {name: last.get(name, 0) if now < at + _SILENT_S else 0 for name, at in since.items()}
+        return _Counts(now, by_node | silent)
+
+    def _fewest(self, since: float, until: float) -> _Counts:
+        """The lowest counts of a period, because a viewer who moves counts at both nodes for a while."""
+        period = (sample for sample in self._history if since <= sample.at <= until)
+        return min(period, key=lambda sample: sample.total, default=self._history[0])
+
+    def _has_dropped(self, name: str, now: float) -> bool:
+        counts = [(sample.at, sample.by_node.get(name, 0)) for sample in self._history]
+        before = max(count for at, count in counts if at >= now - _DROP_S)
+        was_steady = before >= max(_DROP_FROM_MIN, _STEADY * max(count for _, count in counts))
+        return was_steady and counts[-1][1] <= _DROP_TO * before
+
+
+def _missing_share(before: _Counts, now: _Counts) -> float:
+    """Of the viewers that nodes have lost in bulk, the share that the cluster lacks."""
+    losses = ((had, had - now.by_node.get(name, 0)) for name, had in before.by_node.items())
+    lost = sum(gone for had, gone in losses if 2 * gone > had)
+    lacking = max(0, before.total - now.total)
+    return min(1.0, lacking / lost) if lost else float(lacking > 0)

@@ -1,0 +1,332 @@
+"""Orders at this node: durable events and purges that operators' requests create, and their subscribers."""
+
+import asyncio
+import logging
+import time
+from collections import Counter
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import suppress
+from functools import partial
+from typing import Any
+
+from edge.cache.purge import KINDS, Purge, What, join_prefix, split_prefix
+from edge.gossip import GossipNode
+from edge.gossip.purges import Order
+from edge.model import HARD, PATH_MAX_BYTES, PURGE_MAX_BYTES, SOFT, ConfigError, Durable, EventKind
+from edge.node.orders.cdn_purges import CdnPurges
+from edge.node.orders.event_json import entries_of, event_json, purge_json
+from edge.node.orders.purges import PAUSE_S, PurgeRunner
+from edge.node.orders.store import OrderStore, is_stored
+from edge.state.orders.purges import Entry
+from edge.wire.key_commands import KeyCommand
+
+log = logging.getLogger(__name__)
+
+PURGE_TTL_S = 86_400  # for so long a purge is listed, and its copy for the backup path lasts
+EVENT_TTL_S = 3600
+TTL_MAX_S = 7 * 86_400
+STORE_TIMEOUT_S = 3.0
+APPLY_TIMEOUT_S = 2.0
+TURN_TIMEOUT_S = (
+    4.0  # for the purges before it; this slows down a client that sends more than the node applies
+)
+LISTED_MAX = 1024  # purges
+ORIGINS_MAX = 64
+OTHERS = "others"
+BATCHES: dict[str, What] = {"urls": "url", "prefixes": "prefix", "tags": "tag"}
+_CHECKED_AT_ONCE = 25  # purges of a batch
+
+Handler = Callable[[Durable], None]
+SaveElsewhere = Callable[[Durable], Awaitable[str]]  # returns why it has failed; empty if it has not
+
+
+class DurableEvents:
+    """The durable events and purges of one node.
+
+    Args:
+        node: the gossip core, which distributes them.
+        purges: carries out purges here.
+        cdns: carries them out at other CDNs.
+        store: stores all of them.
+        flush: sends pending datagrams.
+        target_of: finds the object behind a URL; it also gets the name of the field, for errors.
+        save_elsewhere: a further place for events, outside this machine.
+    """
+
+    def __init__(
+        self,
+        node: GossipNode,
+        purges: PurgeRunner,
+        cdns: CdnPurges,
+        store: OrderStore,
+        flush: Callable[[], None],
+        *,
+        target_of: Callable[[str, str], str],
+        save_elsewhere: SaveElsewhere | None = None,
+    ) -> None:
+        self._node = node
+        self._purges = purges
+        self._cdns = cdns
+        self._store = store
+        self._flush = flush
+        self.target_of = target_of
+        self._save_elsewhere = save_elsewhere
+        self._handlers: list[tuple[EventKind, str, Handler]] = []
+        self.failures = 0  # exceptions in handlers
+        self.origins: Counter[str] = Counter()  # processed events and purges, by the node that created them
+        purges.on_applied = self._count
+
+    def subscribe(self, kind: EventKind, prefix: str, handler: Handler) -> None:
+        """Call `handler` for each event of a kind whose key starts with `prefix`, also after a restart."""
+        self._handlers.append((kind, prefix, handler))
+
+    def process(self) -> None:
+        """Process all new events and purges. Each is acknowledged once it would survive a restart."""
+        self._cdns.process()
+        self._purges.process()
+        events = list(iter(self._node.next_durable, None))  # all at once, because `flush` calls this again
+        for event in events:
+            if event.kind is EventKind.PURGE:
+                self._purges.apply_event(event, partial(self._confirm, event))
+            else:
+                self._count(event.origin)
+                self._call_handlers(event)
+                self._store.when_stored(partial(self._confirm, event))
+
+    def create_purge(self, fields: dict[str, Any]) -> dict[str, Any]:
+        """Create purges from one of `KINDS` or `BATCHES`, and perhaps `soft` and `ttl_s`: all of them, or none.
+
+        Raises:
+            ConfigError: a path or tag cannot be purged.
+            EventRejectedError: this node cannot take so many now.
+        """
+        return self._create_purges(list(self._orders(fields)))
+
+    async def create_purge_gently(self, fields: dict[str, Any]) -> dict[str, Any]:
+        """As `create_purge`, with pauses for viewers."""
+        orders = []
+        for order in self._orders(fields):
+            orders.append(order)
+            if not len(orders) % _CHECKED_AT_ONCE:
+                await asyncio.sleep(PAUSE_S)
+        return await self.append(orders)
+
+    async def append(self, orders: list[Order]) -> dict[str, Any]:
+        """Add records to this node's purge stream, and describe them. It waits a moment if there is no room.
+
+        Raises:
+            EventRejectedError: this node cannot take so many now.
+        """
+        with suppress(TimeoutError):
+            async with asyncio.timeout(APPLY_TIMEOUT_S):
+                await self._purges.wait_for_room(len(orders))
+        return self._create_purges(orders)
+
+    def create_user_event(self, fields: dict[str, Any]) -> dict[str, Any]:
+        """Create a custom event from `key`, and perhaps `body` and `ttl_s`.
+
+        Raises:
+            ConfigError: the key is too long.
+            EventRejectedError: the event log is full, or the body is too large.
+        """
+        ttl_s = fields.get("ttl_s", EVENT_TTL_S)
+        return self._create(EventKind.USER, fields["key"], fields.get("body", ""), ttl_s)
+
+    def create_override(self, key: str, body: str, ttl_s: int) -> dict[str, Any]:
+        """Create an override of a setting: a degradation level (`edge.decide.orders.overrides`) or an origin.
+
+        Raises:
+            EventRejectedError: the event log is full.
+        """
+        return self._create(EventKind.OVERRIDE, key, body, ttl_s)
+
+    def create_key_command(self, command: KeyCommand) -> dict[str, Any]:
+        """Create a command that changes the keys of the cluster.
+
+        Raises:
+            EventRejectedError: the event log is full.
+        """
+        return self._create(EventKind.OVERRIDE, command.name, command.body, TTL_MAX_S)
+
+    def create_schedule(self, key: str, body: str, ttl_s: int) -> dict[str, Any]:
+        """Create an event of kind SCHEDULE: an announcement or a scheduled event.
+
+        `edge.decide.orders.announced` and `edge.decide.orders.schedule` define `key` and `body`.
+
+        Raises:
+            ConfigError: the key is too long.
+            EventRejectedError: the event log is full.
+        """
+        return self._create(EventKind.SCHEDULE, key, body, ttl_s)
+
+    def renew(self, event: Durable) -> None:
+        """Create an event again, with the longest lifetime.
+
+        Raises:
+            EventRejectedError: the event log is full.
+        """
+        self._create(event.kind, event.key, event.body, TTL_MAX_S)
+
+    def forget_member(self, fields: dict[str, Any]) -> dict[str, Any]:
+        """Remove the member `name`, which is unreachable or has left, from the tables of all nodes.
+
+        Raises:
+            ConfigError: there is no such member, or it is alive.
+            EventRejectedError: the event log is full.
+        """
+        return self._on_created(self._node.forget_member(fields["name"], time.monotonic()))
+
+    def minority_reason(self) -> str:
+        """Why this node may be on the minority side of a partition; empty if it is not."""
+        partition = self._node.view().partition
+        if partition is None or partition.majority:
+            return ""
+        count = len(partition.island)
+        reachable = f"{count} of {count + len(partition.lost)} members are reachable"
+        if not partition.settled:
+            return f"a network partition has just begun, and {reachable} so far; try again in a few seconds"
+        return f"this node is on the minority side of a partition: {reachable}; use a node on the other side"
+
+    async def acknowledge(self, created: dict[str, Any]) -> dict[str, Any]:
+        """Wait until what was just created is stored, and a purge applied. Return its description for the response."""
+        entries = entries_of(self._node, created.get("purge_id", ""))
+        event = None if entries else self._find(created["kind"], created["key"])
+        if event and not is_stored(event):
+            return created
+        stored, saved, _ = await asyncio.gather(
+            self._wait_until_stored(),
+            self._save(event),
+            self._wait_for_turn(entries[-1].serial if entries else 0),
+        )
+        now = self._purges_json(entries) if entries else event_json(self._node, event) if event else {}
+        if not (problem := "; ".join(filter(None, (stored, saved)))):
+            return created | now | {"stored": True}
+        has_failed = bool(saved) or self._store.is_configured
+        return created | now | {"stored": False, "not_stored": problem, "store_failed": has_failed}
+
+    async def finish(self) -> None:
+        """Wait a moment until all purges so far are applied, at the end of the process."""
+        await self._wait_until_applied(self._node.purges.streams.serial)
+        self._purges.close()
+
+    def to_json(self) -> list[dict[str, Any]]:
+        """All current events and the latest purges, oldest first, each with the nodes that have acknowledged it."""
+        return self.changes_since(frozenset())[0]
+
+    def events_json(self) -> list[dict[str, Any]]:
+        """As `to_json`, but only durable events."""
+        return [event_json(self._node, event) for event in self._node.durables()]
+
+    def find_purges(self, ident: str) -> list[dict[str, Any]]:
+        """As `to_json`, but only the purges with this `purge_id`, if this node keeps them."""
+        return [self._purges_json(entries)] if (entries := entries_of(self._node, ident)) else []
+
+    def changes_since(self, known: frozenset[object]) -> tuple[list[dict[str, Any]], frozenset[object]]:
+        """What is not in `known`, as in `to_json`; and the value of `known` for the next call."""
+        entries = self._node.purges.latest(LISTED_MAX, time.monotonic())
+        copied = {(entry.record.origin, entry.record.at) for entry in entries}
+        events = [
+            event
+            for event in self._node.durables()
+            if event.kind is not EventKind.PURGE or (event.origin, event.at) not in copied
+        ]
+        new = [event_json(self._node, event) for event in events if event not in known]
+        new += [self._purges_json([entry]) for entry in entries if entry.serial not in known]
+        new.sort(key=lambda event: event["time"])
+        return new, frozenset((*events, *(entry.serial for entry in entries)))
+
+    def wall_s(self) -> float:
+        """The cluster's time, by which events expire; seconds since 1970."""
+        return self._node.wall_s(time.monotonic())
+
+    @property
+    def node_name(self) -> str:
+        """Name of this node."""
+        return self._node.member.name
+
+    def _create(self, kind: EventKind, key: str, body: str, ttl_s: int) -> dict[str, Any]:
+        if len(key) > PATH_MAX_BYTES:
+            raise ConfigError(
+                kind.name.lower(), f"has {len(key)} characters", f"use at most {PATH_MAX_BYTES}"
+            )
+        return self._on_created(self._node.create_event(kind, key, body, ttl_s, time.monotonic()))
+
+    def _on_created(self, event: Durable) -> dict[str, Any]:
+        """Process an event that this node has created, and describe it."""
+        self.process()
+        self._flush()
+        return event_json(self._node, event)
+
+    def _orders(self, fields: dict[str, Any]) -> Iterator[Order]:
+        soft = fields.get("soft", False)
+        ttl_s = fields.get("ttl_s", PURGE_TTL_S)
+        named = [(what, fields[what]) for what in KINDS if what in fields]
+        named += [(what, value) for name, what in BATCHES.items() for value in fields.get(name, ())]
+        for what, value in named:
+            first, left_out = split_prefix(value) if what == "prefix" else (value, ())
+            inside = value if what == "tag" else join_prefix(self.target_of(first, f"purge.{what}"), left_out)
+            purge = Purge(what, inside, soft)
+            if len(key := f"{what}:{purge.value}") > PURGE_MAX_BYTES:
+                raise ConfigError(what, f"has {len(key)} characters", f"use at most {PURGE_MAX_BYTES}")
+            yield Order(key, SOFT if soft else HARD, ttl_s, self._cdns.names_for(purge))
+
+    def _create_purges(self, orders: list[Order]) -> dict[str, Any]:
+        entries = self._node.purges.create(orders, time.monotonic())
+        self.process()
+        self._flush()
+        return self._purges_json(entries)
+
+    def _purges_json(self, entries: list[Entry]) -> dict[str, Any]:
+        cdns = self._cdns.describe(entry.record for entry in entries)
+        return purge_json(self._node, entries[-1], len(entries)) | {"cdns": cdns}
+
+    def _find(self, kind: str, key: str) -> Durable | None:
+        return next(
+            (event for event in self._node.durables() if (event.kind.name.lower(), event.key) == (kind, key)),
+            None,
+        )
+
+    async def _wait_until_stored(self) -> str:
+        """Return why the orders so far are not stored; empty once they are."""
+        stored = asyncio.Event()
+        self._store.when_stored(stored.set)
+        try:
+            async with asyncio.timeout(STORE_TIMEOUT_S):
+                await stored.wait()
+        except TimeoutError:
+            return f"this node's disk has not stored it within {STORE_TIMEOUT_S:g} s"
+        return self._store.problem
+
+    async def _wait_for_turn(self, serial: int) -> None:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(TURN_TIMEOUT_S):
+                await self._purges.wait_until_taken(serial)
+        await self._wait_until_applied(serial)
+
+    async def _wait_until_applied(self, serial: int) -> None:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(APPLY_TIMEOUT_S):
+                await self._purges.wait_until_applied(serial)
+
+    async def _save(self, event: Durable | None) -> str:
+        return await self._save_elsewhere(event) if event and self._save_elsewhere else ""
+
+    def _count(self, origin: str) -> None:
+        """Count events by origin, to find a node that creates too many; beyond `ORIGINS_MAX` nodes as `OTHERS`."""
+        known = origin in self.origins or len(self.origins) < ORIGINS_MAX
+        self.origins[origin if known else OTHERS] += 1
+
+    def _confirm(self, event: Durable) -> None:
+        self._node.confirm_durable(event, time.monotonic())
+        self._flush()
+
+    def _call_handlers(self, event: Durable) -> None:
+        for kind, prefix, handler in self._handlers:
+            if event.kind is kind and event.key.startswith(prefix):
+                try:
+                    handler(event)
+                except Exception:  # gossip must go on
+                    self.failures += 1
+                    log.exception(
+                        "the handler of %s events %s* failed on %s", kind.name.lower(), prefix, event.key
+                    )

@@ -1,0 +1,229 @@
+"""Manages the gossip keys of a running node: reads the keys file again when it changes, and executes key commands.
+
+If the file and a command disagree, the later change wins. An invalid file is reported and ignored until it changes
+again. The result of commands is written to the file, so it survives a restart; but if the file is a symbolic link, as
+in a mounted Secret, the keys are kept in memory only, and a warning says so.
+"""
+
+import asyncio
+import logging
+import pathlib
+import time
+from collections.abc import Callable
+
+from edge.config import Config
+from edge.gossip import GossipNode
+from edge.model import ConfigError, Durable, EventKind, GossipEvent
+from edge.net.file_watcher import FileWatcher
+from edge.net.key_files import is_linked, rewrite_file
+from edge.node.files import read_ring
+from edge.node.orders.events import DurableEvents
+from edge.wire import key_commands
+from edge.wire.key_commands import KeyCommand
+from edge.wire.keys import KeyRing, key_id
+
+log = logging.getLogger(__name__)
+
+CHECK_EVERY_S = 1.0
+_HEADER = "# Gossip keys, one per line; the first one encrypts. Written by this node after `edge keys`.\n"
+
+
+class KeyringManager:
+    """Manages the keys of one node.
+
+    Args:
+        node: the gossip core, which uses the keys.
+        config: names the keys file; without one the keys cannot be changed.
+        events: delivers key commands.
+        on_event: called for each failure.
+
+    Raises:
+        ConfigError: the keys file cannot be used.
+    """
+
+    def __init__(
+        self,
+        node: GossipNode,
+        config: Config,
+        events: DurableEvents,
+        on_event: Callable[[GossipEvent], None],
+    ) -> None:
+        self.node = node
+        self.cluster = config.node.cluster
+        self.path = pathlib.Path(config.gossip.keys_file) if config.gossip.keys_file else None
+        self.file_error = ""  # why the current file is not used
+        self.unsaved = ""  # why the keys in use are not in the file
+        self._config = config
+        self._on_event = on_event
+        self._file_ring = node.keys.ring  # the keys in the file
+        self._installed: dict[int, bytes] = {}  # by key id: keys from commands
+        # By key id: install commands that cannot be decrypted yet.
+        self._encrypted: dict[int, KeyCommand] = {}
+        self._removed: dict[int, bool] = {}  # by key id: whether the command was forced
+        self._primary: KeyCommand | None = None  # the last `use` command; None: the file decides
+        self._retry = False  # a command could not be executed yet
+        self.command_failures = 0  # key commands that could not be used
+        self._watcher = FileWatcher()
+        self._file = self._watcher.add((config.gossip.keys_file,), self._read_file)
+        events.subscribe(EventKind.OVERRIDE, key_commands.PREFIX, self._on_command)
+
+    @property
+    def reloads(self) -> int:
+        """Changed keys files that were read."""
+        return self._watcher.reloads
+
+    @property
+    def failures(self) -> int:
+        """Changed keys files and commands that could not be used."""
+        return self._watcher.failures + self.command_failures
+
+    @property
+    def unreadable(self) -> str:
+        """Explains which installed keys cannot be decrypted here; empty if there are none."""
+        keys = (
+            f"key {command.key:02x} is encrypted with {command.encrypted_with:02x}"
+            for command in self._encrypted.values()
+        )
+        text = ", ".join(keys)
+        return f"cannot be decrypted: {text}, which this node does not have" if text else ""
+
+    @property
+    def is_saving(self) -> bool:
+        """Whether the file still lacks a change by command, although it is one that nodes write."""
+        return self._has_changes and not self._is_linked
+
+    async def run(self) -> None:
+        """Keep keys and file up to date until cancelled."""
+        while True:
+            await asyncio.sleep(CHECK_EVERY_S)
+            self._watcher.reload_changed()
+            if self._encrypted or self._retry:
+                self._execute_commands()
+            await asyncio.to_thread(self._save)
+
+    def _read_file(self) -> None:
+        """Use the keys in the file; commands for keys that have changed in the file since then are dropped.
+
+        Raises:
+            ConfigError: the file is invalid, or its keys cannot be used now.
+        """
+        try:
+            self._use_file_ring(read_ring(self._config))
+        except ConfigError as error:
+            self.file_error = str(error)
+            self._report(f"the keys file cannot be used, the previous keys stay in use: {error}")
+            raise
+        self.file_error = ""
+
+    def _use_file_ring(self, ring: KeyRing) -> None:
+        before = self._file_ring
+        if ring.keys == before.keys:
+            return
+        added = [key_id(key) for key in ring.keys if key not in before.keys]
+        deleted = [key_id(key) for key in before.keys if key not in ring.keys]
+        commands = self._removed, self._primary, self._installed
+        self._removed = {key: forced for key, forced in self._removed.items() if key not in added}
+        self._installed = {number: key for number, key in self._installed.items() if number not in deleted}
+        if ring.keys[0] != before.keys[0]:
+            self._primary = None
+        self._file_ring = ring
+        try:
+            self._rotate()
+        except ConfigError:
+            self._file_ring = before
+            self._removed, self._primary, self._installed = commands
+            raise
+        self.unsaved = ""
+
+    def _on_command(self, event: Durable) -> None:
+        command = key_commands.parse_command(event.key, event.body)
+        if command is None or self.path is None:
+            self._fail(f"key command {event.key} by {event.origin} is ignored; it may need a newer version")
+            return
+        match command.action:
+            case "use":
+                self._primary = command
+            case "remove":
+                self._removed[command.key] = command.force
+                self._installed.pop(command.key, None)
+                self._encrypted.pop(command.key, None)
+            case _:
+                self._removed.pop(command.key, None)
+                self._encrypted[command.key] = command
+        self._execute_commands()
+
+    def _execute_commands(self) -> None:
+        """Apply all commands as far as possible now; `run` tries again later."""
+        try:
+            self._rotate()
+            self._retry = False
+        except ConfigError as error:
+            if not self._retry:
+                self._fail(f"a key command cannot be executed yet: {error}")
+            self._retry = True
+        if self._is_linked and self._is_unsaved:
+            self._warn_unsaved(f"{self.path} is a symbolic link, as in a mounted Secret")
+
+    def _rotate(self) -> None:
+        """Rotate to the keys that file and commands result in.
+
+        Raises:
+            ConfigError: the keys cannot be used.
+        """
+        keys = self.node.keys
+        for command in list(self._encrypted.values()):
+            if (key := key_commands.decrypt_key(command, keys.ring, self.cluster)) is not None:
+                self._installed[command.key] = key
+                del self._encrypted[command.key]
+        remaining = [key for key in self._file_ring.keys if key_id(key) not in self._removed]
+        remaining += [key for key in self._installed.values() if key not in remaining]
+        if not remaining:  # the command that installs the new key has not arrived yet
+            return
+        ring = KeyRing.of(remaining, "keys")
+        forced = [key for key, is_forced in self._removed.items() if is_forced]
+        if self._primary:
+            ring = ring.led_by(self._primary.key)
+            forced += [self._primary.key] if self._primary.force else []
+        keys.rotate_to(ring, time.monotonic(), forced)
+
+    def _save(self) -> None:
+        """Write the keys to the file if commands have changed them; a file that somebody is editing is left alone."""
+        ring = self.node.keys.target
+        if self.path is None or self._is_linked or not self._is_unsaved or self._file.changed:
+            return
+        try:
+            rewrite_file(self.path, (_HEADER + ring.text()).encode())
+        except OSError as error:
+            self._warn_unsaved(f"{self.path} cannot be written ({error.strerror})")
+        else:
+            self._file.accept()
+            self._file_ring = ring
+            self.unsaved = ""
+            log.info("saved the changed gossip keys in %s", self.path)
+
+    @property
+    def _is_linked(self) -> bool:
+        return self.path is not None and is_linked(self.path)
+
+    @property
+    def _is_unsaved(self) -> bool:
+        return self._has_changes and not self.file_error
+
+    @property
+    def _has_changes(self) -> bool:
+        """Whether commands have changed the keys, and the file does not contain the change."""
+        has_commands = bool(self._installed or self._removed or self._primary)
+        return has_commands and self.node.keys.target.keys != self._file_ring.keys
+
+    def _warn_unsaved(self, reason: str) -> None:
+        if reason != self.unsaved:
+            log.warning("%s: the changed gossip keys are lost at a restart; change the file yourself", reason)
+        self.unsaved = reason
+
+    def _fail(self, text: str) -> None:
+        self.command_failures += 1
+        log.warning("%s", text)
+        self._report(text)
+
+    def _report(self, text: str) -> None:
+        self._on_event(GossipEvent("keys", self.node.member.name, text, time.monotonic()))

@@ -1,0 +1,205 @@
+"""Applies the purge streams to this node's cache and revocations, and acknowledges what is applied and stored."""
+
+import asyncio
+import logging
+import time
+from collections.abc import Callable
+from functools import partial
+
+from edge.cache.backend import Purges
+from edge.cache.purge import Purge, revalidate_all
+from edge.gossip import GossipNode
+from edge.http.copied_urls import without_secrets
+from edge.model import HARD, SOFT, ConfigError, Durable, PurgeRecord
+from edge.node.orders.store import OrderStore, Restored
+from edge.state.bounded import BoundedDict
+from edge.state.orders.purges import LATE_S, Entry
+
+log = logging.getLogger(__name__)
+
+# Purges in one turn of the event loop, and the pause after it.
+SLICE = 2
+PAUSE_S = 0.002
+HURRIED_SLICE = 32  # for purges that are late, and before the node serves
+BACKLOG_MAX = 4096  # of the cache, which replaces twice as many by one purge of everything
+_IDENTS_MAX = 8192  # as many as the largest event log holds
+
+
+class PurgeRunner:
+    """Carries out the purges of all nodes at this one.
+
+    Args:
+        node: the gossip core, which has the streams.
+        cache: carries out a purge.
+        store: stores the streams, and has the revocations.
+        flush: sends pending datagrams.
+    """
+
+    def __init__(self, node: GossipNode, cache: Purges, store: OrderStore, flush: Callable[[], None]) -> None:
+        self._node = node
+        self._purges = node.purges
+        self._cache = cache
+        self._store = store
+        self._flush = flush
+        # A purge may arrive twice: in its stream, and copied into a durable event.
+        self._idents = BoundedDict[str, None](_IDENTS_MAX)
+        self._taken: Entry | None = None  # the last one
+        self._timer: asyncio.TimerHandle | None = None
+        self._is_confirming = False
+        self._changed = asyncio.Event()
+        self._unlogged: list[tuple[PurgeRecord, int]] = []  # with the number of objects
+        self.on_applied: Callable[[str], None] = lambda _origin: None
+        self.is_current = False  # the cache holds nothing that was purged before this process started
+
+    def start(self, restored: Restored, *, has_objects: bool, expects_others: bool) -> None:
+        """Begin, with what the store has. `has_objects`: the cache has some of an earlier process."""
+        node = self._node
+        now = time.monotonic()
+        had_peers = bool(restored.peers) or restored.is_lost
+        node.restore_events(restored.events, now)
+        node.start_purges(
+            restored.purges, now, catch_up=has_objects and (expects_others or had_peers), had_peers=had_peers
+        )
+        if has_objects and restored.has_other_caches:
+            log.warning(
+                "the cache's folders have changed and may have missed purges; all objects are revalidated"
+            )
+            self._purges.add_gap(HARD, now)
+        for entry in restored.purges.entries[-_IDENTS_MAX:]:
+            if entry.serial <= self._purges.taken:
+                self._idents.put(ident_of(entry.record), None)
+
+    async def catch_up(self) -> None:
+        """Wait until this process's cache has applied all purges that the node missed. nginx's follows."""
+        await self._until(lambda: self._node.caught_up_at is not None)
+        if not self._node.view().alive[1:]:
+            self._store.forget_peers()
+        serial = self._purges.streams.serial
+        self.process()
+        await self.wait_until_taken(serial)
+        self._cache.when_recorded(partial(setattr, self, "is_current", True))
+
+    def process(self) -> None:
+        """Apply new purges: some at once, the others in slices."""
+        self._store.on_change()
+        self._changed.set()
+        if self._timer is None and self._purges.taken < self._purges.streams.serial:
+            self._apply_slice()
+
+    def apply_event(self, event: Durable, then: Callable[[], None]) -> None:
+        """Apply a purge that came as a durable event, and call `then` once it would survive a restart."""
+        if (count := self._apply(event, self._node.wall_s(time.monotonic()) - event.created_s)) is not None:
+            log.info(
+                "purged %s (%s): %d objects, requested at %s",
+                *(without_secrets(event.key), event.body, count, event.origin),
+            )
+        self._cache.when_recorded(then)
+
+    async def wait_for_room(self, count: int) -> None:
+        """Wait until the node can accept so many purges."""
+        await self._until(lambda: self._purges.room >= count)
+
+    async def wait_until_taken(self, serial: int) -> None:
+        """Wait until the cache has begun all entries up to a serial."""
+        await self._until(lambda: self._purges.taken >= serial)
+
+    async def wait_until_applied(self, serial: int) -> None:
+        """Wait until all entries up to a serial are applied and stored."""
+        await self._until(lambda: self._purges.confirmed >= serial)
+
+    def close(self) -> None:
+        """Apply no more. The next process takes the rest from the store."""
+        if self._timer:
+            self._timer.cancel()
+
+    async def _until(self, condition: Callable[[], bool]) -> None:
+        while not condition():
+            self._changed.clear()
+            await self._changed.wait()
+
+    def _apply_slice(self) -> None:
+        self._timer = None
+        now = time.monotonic()
+        is_late = any(
+            now - entry.ordered_at > LATE_S for entry in self._purges.streams.after(self._purges.taken, 1)
+        )
+        count_max = HURRIED_SLICE if is_late or not self.is_current else SLICE
+        for entry in self._purges.take(count_max if self._cache.backlog < BACKLOG_MAX else 0):
+            self._taken = entry
+            record = entry.record
+            if ids := self._store.revocations.apply(record):
+                log.info(
+                    "ids of tokens or subscribers: %d %s, requested at %s",
+                    ids,
+                    "accepted again" if record.body == "0" else "revoked",
+                    record.origin,
+                )
+            if record.is_gap:
+                count: int | None = self._cache.purge(
+                    revalidate_all(record.body != SOFT), "", now - entry.ordered_at
+                )
+                log.warning("this node may have missed purges, so it revalidates all %d objects", count)
+            elif record.is_purge and (count := self._apply(record, now - entry.ordered_at)) is not None:
+                self._unlogged.append((record, count))
+        has_more = self._purges.taken < self._purges.streams.serial
+        if has_more:
+            self._timer = asyncio.get_running_loop().call_later(PAUSE_S, self._apply_slice)
+        if not has_more or len(self._unlogged) >= BACKLOG_MAX:
+            self._log()
+        self._changed.set()
+        self._confirm_when_done()
+
+    def _apply(self, order: Durable | PurgeRecord, issued_s: float) -> int | None:
+        """Return the number of purged objects; None if nothing was to do."""
+        if (ident := ident_of(order)) in self._idents:
+            return None
+        self._idents.put(ident, None)
+        self.on_applied(order.origin)
+        try:
+            purge = purge_of(order)
+        except ConfigError as error:
+            log.warning(
+                "purge %s by %s is ignored; it may need a newer version: %s",
+                *(without_secrets(order.key), order.origin, error),
+            )
+            return None
+        return self._cache.purge(purge, ident, issued_s)
+
+    def _log(self) -> None:
+        if self._unlogged:
+            record = self._unlogged[0][0]
+            more = len(self._unlogged) - 1
+            log.info(
+                "purged %s (%s)%s: %d objects, requested at %s",
+                *(without_secrets(record.key), record.body, f" and {more} more" if more else ""),
+                *(sum(count for _, count in self._unlogged), record.origin),
+            )
+            self._unlogged = []
+
+    def _confirm_when_done(self) -> None:
+        entry = self._taken
+        if entry and entry.serial > self._purges.confirmed and not self._is_confirming:
+            self._is_confirming = True
+            self._cache.when_recorded(partial(self._store.when_stored, partial(self._confirm, entry)))
+
+    def _confirm(self, entry: Entry) -> None:
+        self._is_confirming = False
+        self._purges.confirm(entry, time.monotonic())
+        self._changed.set()
+        self._confirm_when_done()
+        self._flush()
+
+
+def purge_of(order: Durable | PurgeRecord) -> Purge:
+    """What an event or a record purges.
+
+    Raises:
+        ConfigError: its key is not valid.
+    """
+    what, _, value = order.key.partition(":")
+    return Purge(what, value, order.body == SOFT)  # type: ignore[arg-type]  # Purge checks it
+
+
+def ident_of(order: Durable | PurgeRecord) -> str:
+    """The id of a purge in the cache's journal and in traces. A record and its copy have the same."""
+    return f"{order.origin} {order.at}"

@@ -1,0 +1,194 @@
+"""Revocations at this node: takes operators' orders, ends them in time, and fetches what the streams no longer have."""
+
+import asyncio
+import heapq
+import logging
+import math
+import re
+import unicodedata
+from collections.abc import Callable
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
+
+from edge.config.services import ServiceTable
+from edge.config.signing import NO_OPTIONS, AkamaiOptions
+from edge.gossip.events import EventRejectedError
+from edge.gossip.purges import Order
+from edge.model import ConfigError
+from edge.net.backoff import Backoff
+from edge.node.member_queries import MemberQueries
+from edge.node.orders.events import DurableEvents
+from edge.state.orders.revocations import (
+    ID_PATTERN,
+    NO_END,
+    REVOCATIONS_MAX,
+    Id,
+    Revocation,
+    Revocations,
+    record_keys,
+    subscriber_id,
+)
+from edge.state.view import NodeView
+
+if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
+    from edge.public.signing.token import Summary
+
+log = logging.getLogger(__name__)
+
+_QUESTION = "revocations"
+CHECK_EVERY_S = 60.0  # for revocations that have ended, and for those that another node has
+LISTED_MAX = 1000
+_ASKED_AT_ONCE = 3
+_FETCH_S = 3.0
+_RETRY_S = 1.0
+_OUTLASTS_MAX_S = 86_700  # a token works after its expiry, for `signing_session_s` and `signing.leeway_s`
+_TOKEN_MIN = 48  # characters
+_ID = re.compile(ID_PATTERN)
+
+Table = dict[Id, Revocation]
+
+
+class Revoker:
+    """Keeps the table of this node equal to those of the others.
+
+    Args:
+        table: of this node.
+        events: takes the orders.
+        queries: asks other members.
+        services: returns the current ones.
+    """
+
+    def __init__(
+        self,
+        table: Revocations,
+        events: DurableEvents,
+        queries: MemberQueries,
+        services: Callable[[], ServiceTable],
+    ) -> None:
+        self.table = table
+        self._events = events
+        self._queries = queries
+        self._services = services
+        self._has_gap = asyncio.Event()
+        table.on_gap = self._has_gap.set
+        queries.handlers[_QUESTION] = self._table_for
+
+    async def order(self, fields: dict[str, Any]) -> dict[str, Any]:
+        """Revoke `tokens` or `subscribers` on all nodes; or `undo` that.
+
+        Without `ttl_s`, it lasts as long as any of their tokens can be valid. Only a whole token says how long that is.
+
+        Raises:
+            ConfigError: a token is malformed.
+            EventRejectedError: too many are revoked, or this node cannot take the order now.
+        """
+        now_s = self._events.wall_s()
+        # A token does not tell its service.
+        options = AkamaiOptions(
+            ignores_data=any(service.signing_ignore_data for service in self._services().services)
+        )
+        subscribers = enumerate(fields.get("subscribers", ()))
+        ends = {
+            ident: math.inf
+            for at, text in subscribers
+            for ident in read_subscriber(text, f"subscribers[{at}]", options)
+        }
+        ends |= (read_token(text, f"tokens[{at}]") for at, text in enumerate(fields.get("tokens", ())))
+        if fields.get("undo"):
+            until_s = 0
+        elif "ttl_s" in fields:
+            until_s = math.ceil(now_s + fields["ttl_s"])
+        else:
+            until_s = math.ceil(min(max(now_s, *ends.values()) + _OUTLASTS_MAX_S, NO_END))
+        added = sum(ident not in self.table for ident in ends) if until_s else 0
+        unknown = sum(ident not in self.table.entries for ident in ends)
+        has_room = len(self.table.entries) + unknown <= 2 * REVOCATIONS_MAX
+        if not has_room or (added and self.table.revoked + added > REVOCATIONS_MAX):
+            raise EventRejectedError(
+                f"at most {REVOCATIONS_MAX:,} ids can be revoked; undo those that are no longer needed"
+            )
+        orders = [Order(key, str(until_s)) for key in record_keys(list(ends))]
+        return await self._events.append(orders) | {"ids": list(ends), "until": until_s}
+
+    def status(self, ident: str = "") -> dict[str, Any]:
+        """The latest revocations, or that of one id."""
+        entries = self.table.entries
+        current = (revoked_id for revoked_id in ((ident,) if ident else entries) if revoked_id in self.table)
+        latest = heapq.nlargest(LISTED_MAX, current, key=lambda revoked_id: entries[revoked_id].rank)
+        return {
+            "self": self._events.node_name,
+            "count": self.table.revoked,
+            "revocations": [
+                {"id": revoked_id, "until": entries[revoked_id].until_s} for revoked_id in latest
+            ],
+        }
+
+    async def run(self) -> None:
+        """Work until cancelled."""
+        backoff = Backoff(_RETRY_S, CHECK_EVERY_S)
+        turn = 0
+        while True:
+            self.table.expire(self._events.wall_s())
+            with suppress(TimeoutError):
+                async with asyncio.timeout(CHECK_EVERY_S):
+                    await self._has_gap.wait()
+            members = self._queries.others()
+            has_gap = self._has_gap.is_set()
+            turn = turn + 1
+            self._has_gap.clear()
+            asked = members[:_ASKED_AT_ONCE] if has_gap else members[turn % max(1, len(members)) :][:1]
+            if await self.fetch(asked) or not has_gap:
+                backoff.reset()
+                continue
+            self._has_gap.set()
+            await asyncio.sleep(backoff.pause_s() if members else _RETRY_S)
+
+    async def _table_for(self, digest: str) -> Table:
+        """The answer to a member whose table has this digest."""
+        return {} if digest == str(self.table.digest) else self.table.entries
+
+    async def fetch(self, members: list[NodeView]) -> bool:
+        """Merge the tables of some members; return whether any has answered."""
+        version = self.table.version
+        tables = await self._queries.ask(members, _QUESTION, str(self.table.digest), Table, _FETCH_S)
+        for table in tables.values():
+            for _ in self.table.merge_all(table, self._events.wall_s()):
+                await asyncio.sleep(0)
+        if self.table.version != version:
+            log.info("fetched revocations from other nodes; %d ids are revoked", self.table.revoked)
+        return bool(tables)
+
+
+def read_token(text: str, where: str) -> tuple[str, float]:
+    """The id of a token that is given whole, in a URL or by its id; and when it expires at the latest.
+
+    Raises:
+        ConfigError: the text is none of these. The message does not repeat it, because it may be a secret.
+    """
+    if _ID.fullmatch(text.lower()):
+        return text.lower(), math.inf
+    if found := _find_token(text):
+        return found.holder.token_id, found.expires
+    raise ConfigError(where, "is no token", "give a token, a signed URL, or an id of 16 hexadecimal digits")
+
+
+def read_subscriber(text: str, where: str, options: AkamaiOptions = NO_OPTIONS) -> list[str]:
+    """The ids to revoke for a subscriber's name, id or token. 16 hexadecimal digits count as both name and id.
+
+    Raises:
+        ConfigError: it is a token that names no subscriber.
+    """
+    if len(text) >= _TOKEN_MIN and (found := _find_token(text, options)):
+        if not found.holder.subscriber_id:
+            raise ConfigError(where, "is a token that names no subscriber", "revoke it as a token")
+        return [found.holder.subscriber_id]
+    if _ID.fullmatch(text.lower()):
+        return [subscriber_id(text), text.lower()]
+    # Some programs split letters from their accents when they save a list.
+    return list(map(subscriber_id, dict.fromkeys((text, unicodedata.normalize("NFC", text)))))
+
+
+def _find_token(text: str, options: AkamaiOptions = NO_OPTIONS) -> Summary | None:
+    from edge.public.signing.formats import find_token  # noqa: PLC0415
+
+    return find_token(text, options)

@@ -1,0 +1,198 @@
+"""The signing keys of this node: which it has, how many sessions use each, and how they change."""
+
+import asyncio
+import time
+from collections import Counter, defaultdict
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from msgspec import Struct
+
+from edge.config.signing import RFC_9246, KeysFile
+from edge.gossip import GossipNode
+from edge.model import Durable, EventKind, GossipEvent, UrgentEvent
+from edge.node.build import Serving
+from edge.node.orders.events import TTL_MAX_S, DurableEvents
+from edge.node.orders.signing_key_orders import KEY_PREFIX, WITHDRAWN, apply_orders, service_of, why_read_only
+from edge.state.bounded import BoundedDict
+from edge.state.viewers.token_use import WINDOW_S
+
+if TYPE_CHECKING:
+    from edge.public.signing.verifier import TokenVerifier
+
+CHECK_EVERY_S = 1.0
+KEYS_QUESTION = "signing-keys"  # members answer with `NodeKeys`
+_ACKS_S = 2.0  # a removal does not wait longer for a member that is cut off
+_ACKS_POLL_S = 0.05
+_REFERENCES_MAX = 65_536
+
+
+class HeldKey(Struct, frozen=True, order=True):
+    """A key in a file."""
+
+    service: str  # empty: it is in `signing.keys_file`
+    id: str
+    fingerprint: str
+
+
+class NodeKeys(Struct, frozen=True):
+    """What a node says about its keys."""
+
+    keys: list[HeldKey] = []
+    sessions: dict[str, int] = {}  # by fingerprint
+    doubt: str = ""  # why there may be more sessions
+    read_only: dict[str, str] = {}  # by service: why orders cannot change its file
+    problem: str = ""  # why an order is not applied
+
+
+class SigningKeys:
+    """Applies the orders among `events` to the keys of `serving`. Operators are warned through `on_event`."""
+
+    def __init__(
+        self,
+        gossip: GossipNode,
+        serving: Serving,
+        events: DurableEvents,
+        on_event: Callable[[GossipEvent], None],
+    ) -> None:
+        self._gossip = gossip
+        self._serving = serving
+        self._events = events
+        self._on_event = on_event
+        self._started_at = time.monotonic()
+        self._fingerprints = BoundedDict[str, str](_REFERENCES_MAX)  # by id of a secret, also a former one
+        self._secrets: object = None
+        self._has_orders = asyncio.Event()
+        self._applying = asyncio.Lock()
+        self._problem = ""
+        events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, lambda _: self._has_orders.set())
+
+    async def describe(self) -> NodeKeys:
+        """The keys and their use, with all orders that this node has by now."""
+        if not (verifiers := self._verifiers()):
+            return NodeKeys()
+        sessions, doubt = await self._count_sessions()
+        await asyncio.shield(self._apply_new_orders())
+        read_only = {
+            service: why_read_only(Path(verifier.file.path))
+            if verifier.file.format == RFC_9246
+            else f"the keys have the format {verifier.file.format}"
+            for service, verifier in verifiers.items()
+        }
+        return NodeKeys(sorted(self._held()), dict(sessions), doubt, read_only, self._problem)
+
+    async def run(self) -> None:
+        """Apply orders, and warn of removed keys that were in use, until cancelled."""
+        held = self._held()
+        while True:
+            self._note_secrets()
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._has_orders.wait(), CHECK_EVERY_S)
+            if self._problem:
+                self._has_orders.set()
+            await self._apply_new_orders()
+            before, held = held, self._held()
+            services = {key.service for key in held}  # one that needs no tokens any more refuses nobody
+            if removed := [key for key in before - held if key.service in services]:
+                await self._warn_if_used(removed)
+
+    def _verifiers(self) -> dict[str, TokenVerifier]:
+        """Those of `signing.keys_file` and of the services with their own keys, by `HeldKey.service`."""
+        if not (guard := self._serving.signing):
+            return {}
+        files = {"": KeysFile()} if guard.verifiers.config.keys_file else {}
+        for service in guard.protection.table.services:
+            if service.signing and service.signing_keys_file:
+                files[service.name] = service.keys_file
+        return {name: guard.verifiers.of(file) for name, file in files.items()}
+
+    def _held(self) -> set[HeldKey]:
+        return {
+            HeldKey(service, key.ident, key.fingerprint)
+            for service, verifier in self._verifiers().items()
+            for key in verifier.keys
+        }
+
+    def _note_secrets(self) -> None:
+        """Of a sealed token, only the secret is known. Its sessions still count after that secret has ended."""
+        if (guard := self._serving.signing) and guard.seals.secrets is not self._secrets:
+            self._secrets = guard.seals.secrets
+            for secret in guard.seals.secrets.values():
+                self._fingerprints.put(secret.ident, secret.fingerprint)
+
+    async def _count_sessions(self) -> tuple[Counter[str], str]:
+        """`NodeKeys.sessions` and `NodeKeys.doubt`."""
+        front = self._serving.front
+        in_front = await front.key_sessions() if front else []
+        now = time.monotonic()
+        self._note_secrets()
+        sessions = Counter[str]()
+        for halves in (self._serving.traffic.tokens.sessions(now), *(in_front or ())):
+            most = Counter[str]()
+            for half in halves:
+                by_key = Counter[str]()
+                for reference, count in half.items():
+                    by_key[self._fingerprints.get(reference, reference)] += count
+                most |= by_key
+            sessions += most
+        if in_front is None:
+            return sessions, "a worker process gives no answer"
+        if now < self._started_at + WINDOW_S / 2:
+            return sessions, f"it has run for less than {WINDOW_S / 2:g} s"
+        return sessions, ""
+
+    async def _apply_new_orders(self) -> None:
+        async with self._applying:
+            while self._has_orders.is_set():
+                await self._wait_for_earlier_removals()
+                self._has_orders.clear()
+                await self._apply_orders()
+
+    def _orders(self) -> list[Durable]:
+        events = (event for event in self._gossip.durables() if event.kind is EventKind.OVERRIDE)
+        return [event for event in events if event.key.startswith(KEY_PREFIX) and event.body != WITHDRAWN]
+
+    async def _wait_for_earlier_removals(self) -> None:
+        """Once all members have acknowledged a removal, this node has all earlier ones, and keeps the same key."""
+
+        def is_settled(order: Durable) -> bool:
+            return bool(order.body) or len(self._gossip.reached(order)) >= len(self._gossip.audience())
+
+        deadline = time.monotonic() + _ACKS_S
+        while time.monotonic() < deadline and not all(map(is_settled, self._orders())):  # noqa: ASYNC110  (no event says it)
+            await asyncio.sleep(_ACKS_POLL_S)
+
+    async def _apply_orders(self) -> None:
+        verifiers = self._verifiers()
+        by_file = defaultdict[Path, list[Durable]](list)
+        for order in self._orders():
+            if verifier := verifiers.get(service_of(order)):
+                by_file[Path(verifier.file.path)].append(order)
+        results = [await asyncio.to_thread(apply_orders, path, orders) for path, orders in by_file.items()]
+        assert self._serving.signing
+        await asyncio.to_thread(self._serving.signing.verifiers.files.reload_changed)
+        for removal in (order for _, refused in results for order in refused):
+            # It would strike when the next key is added. Other nodes may just lack an addition, so they keep it.
+            if removal.origin == self._gossip.member.name and removal in self._orders():
+                self._events.create_override(removal.key, WITHDRAWN, TTL_MAX_S)
+        problem = "; ".join(problem for problem, _ in results if problem)
+        if not problem:
+            self._serving.on_event()  # workers get the keys at once
+        elif problem != self._problem:
+            self._warn(f"an order of `edge signing-keys` is not applied: {problem}")
+        self._problem = problem
+
+    async def _warn_if_used(self, removed: list[HeldKey]) -> None:
+        sessions, _ = await self._count_sessions()
+        for key in removed:
+            if count := sessions[key.fingerprint]:
+                self._warn(
+                    f"signing key {key.id} was removed while in use (sessions: {count}), so its viewers are refused; "
+                    "if that is a mistake, add the key again"
+                )
+
+    def _warn(self, text: str) -> None:
+        name = self._gossip.member.name
+        self._on_event(UrgentEvent("keys", name, f"{name}: {text}", time.monotonic()))

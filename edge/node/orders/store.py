@@ -1,0 +1,308 @@
+"""Keeps the state file equal to the orders that a node has, and restores them at the start.
+
+Changes that come during a write go together into the next one. If the file fails, the node goes on, says so to
+operators, and writes everything anew as soon as it can.
+"""
+
+import asyncio
+import logging
+import math
+import time
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+from edge.cache.disk.workers import BusyError, Workers
+from edge.config import Config
+from edge.gossip import GossipNode
+from edge.model import Address, ConfigError, Durable, EventKind, GossipEvent, UrgentEvent
+from edge.node.orders.state_file import Changes, Contents, StateFile, Summary
+from edge.node.sqlite_file import DamagedStateError, UnusableStateError
+from edge.state.orders.purges import Entry, SavedPurges
+from edge.state.orders.revocations import Revocations
+from edge.wire.key_commands import PREFIX as KEY_COMMANDS
+
+log = logging.getLogger(__name__)
+
+NO_FOLDER = "this node has no folder for orders, so they are lost if all nodes restart; set node.state_path"
+UPDATE_EVERY_S = 1.0  # for what nobody waits for
+RETRY_S = 5.0
+CLOSE_S = 2.0
+# The removal of nginx's files is not synced. Linux writes it to the disk within this time.
+NGINX_SETTLE_S = 35.0
+_PEERS_MAX = 8
+_JOBS_MAX = 4
+_HOUR_S = 3600
+_OUTDATED_MIN = 1024  # revocations in the file, from which on all are written anew if they are the majority
+_WAITING_MAX = 16_384  # callbacks; more than the largest event log needs
+
+Callback = Callable[[], None]
+
+
+class Restored(NamedTuple):
+    """What earlier processes have left."""
+
+    events: list[Durable]
+    purges: SavedPurges
+    peers: list[Address]
+    is_lost: bool = False  # there was a file, but it cannot be read
+    has_other_caches: bool = False  # the purges were applied to other folders than today's
+
+
+NOTHING = Restored([], SavedPurges([], [], 0), [])
+
+
+class OrderStore:
+    """The stored orders of one node.
+
+    Args:
+        config: names the folder; without one nothing is stored.
+        node: has the orders.
+        revocations: are stored as well, because the streams keep only the latest.
+        on_event: called when the file fails or recovers.
+    """
+
+    def __init__(
+        self,
+        config: Config,
+        node: GossipNode,
+        revocations: Revocations,
+        on_event: Callable[[GossipEvent], None],
+    ) -> None:
+        self.revocations = revocations
+        self._changed_ids: dict[str, None] = {}  # of revocations, since the last write
+        self._written_ids = 0
+        self._node = node
+        self._on_event = on_event
+        self._cluster = config.node.cluster
+        self._caches = [str(Path(folder).absolute()) for folder in config.cache_folders]
+        self._file = StateFile(Path(config.state_folder)) if config.state_folder else None
+        self._thread = Workers("edge-state", 1, _JOBS_MAX)
+        self._settle_s = NGINX_SETTLE_S if config.cache.backend == "nginx" else 0.0
+        self._confirmed: deque[tuple[float, int]] = deque()  # serials that have not settled, with their times
+        self._applied = 0
+        self._peers: list[Address] = []
+        self.contact_s = 0  # see `Summary`
+        self.has_joined = False
+        self._shift_s = -time.monotonic()  # the file's time minus the monotonic one
+        self._events: dict[tuple[EventKind, str], Durable] = {}  # in the file
+        # Versions of events and revocations, and the serial of the purges.
+        self._written: tuple[object, int] = (None, 0)
+        self._written_summary: tuple[int, list[Address], int] | None = None
+        self._replaces_all = True
+        self._callbacks: list[Callback] = []
+        self._changed = asyncio.Event()
+        self.problem = "" if self._file else NO_FOLDER  # why orders are not stored
+        self.errors = 0
+        if self._file:
+            revocations.subscribe(self._changed_ids.setdefault)
+
+    @property
+    def is_configured(self) -> bool:
+        """Whether the node has a folder for the file."""
+        return self._file is not None
+
+    async def open(self) -> Restored:
+        """Read the file.
+
+        Raises:
+            ConfigError: another process uses it.
+        """
+        if (file := self._file) is None:
+            return NOTHING
+        try:
+            contents = await self._thread.run(file.read)
+        except DamagedStateError as error:
+            await self._set_aside(file, f"is damaged ({error})")
+            return NOTHING._replace(is_lost=True)
+        except UnusableStateError as error:
+            self._on_failure(file, error)
+            if (contents := await self._thread.run(file.read_only)) is None:
+                return NOTHING._replace(is_lost=True)
+        if contents and contents.summary.cluster != self._cluster:
+            await self._set_aside(file, f"belongs to cluster {contents.summary.cluster}")
+            return NOTHING._replace(is_lost=True)
+        return self._restore(contents) if contents else NOTHING
+
+    def on_change(self) -> None:
+        """The node may have new orders."""
+        if not self.problem and self._written != self._version:
+            self._changed.set()
+
+    def when_stored(self, callback: Callback) -> None:
+        """Call `callback` once all orders so far are stored, or `problem` says why they are not."""
+        if len(self._callbacks) >= _WAITING_MAX and self._file and not self.problem:
+            self._on_failure(self._file, UnusableStateError("the disk does not answer"))
+        if self.problem or self._written == self._version:
+            callback()
+        else:
+            self._callbacks.append(callback)
+            self._changed.set()
+
+    @property
+    def has_peers(self) -> bool:
+        """Whether this node has known other members, also before its restart."""
+        return bool(self._peers)
+
+    def forget_peers(self) -> None:
+        """No former peer has answered, so the next start need not wait for them."""
+        self._peers = []
+
+    async def run(self) -> None:
+        """Write changes until cancelled."""
+        while self._file:
+            await self._write(self._file, self._settle_s)
+            with suppress(TimeoutError):
+                async with asyncio.timeout(RETRY_S if self.problem else UPDATE_EVERY_S):
+                    await self._changed.wait()
+            self._changed.clear()
+
+    async def close(self) -> None:
+        """Write the last changes, for at most `CLOSE_S`, and close the file. `run` must have ended."""
+        with suppress(TimeoutError, BusyError):
+            async with asyncio.timeout(CLOSE_S):
+                if self._file and self._node.purges.is_started:
+                    await self._write(self._file, 0.0)
+                if self._file:
+                    await self._thread.run(self._file.close)
+        self._thread.close()
+
+    @property
+    def _version(self) -> tuple[object, int]:
+        return (self._node.events_version, self.revocations.version), self._node.purges.streams.serial
+
+    def _restore(self, contents: Contents) -> Restored:
+        summary = contents.summary
+        first = contents.last + 1 - len(contents.purges)
+        shift_s = self._shift_s = summary.now - time.monotonic()  # the time without a process does not count
+        entries = [
+            Entry(serial, record, at - shift_s) for serial, (record, at) in enumerate(contents.purges, first)
+        ]
+        trimmed_at = -math.inf if summary.trimmed_at is None else summary.trimmed_at - shift_s
+        self._events = {(event.kind, event.key): event for event in contents.events}
+        self._applied = summary.applied
+        self._peers = summary.peers
+        if summary.contact_s is not None:
+            self.contact_s = summary.contact_s
+        elif summary.peers:
+            self._note_contact()
+        self._written = (None, contents.last)
+        self._replaces_all = bool(self.problem)
+        for row in contents.revocations:
+            self._written_ids += len(row)
+            for ident, order in row.items():
+                self.revocations.merge(ident, order)
+        self._changed_ids.clear()
+        purges = SavedPurges(summary.heads, entries, summary.applied, trimmed_at)
+        is_other = not set(self._caches) <= set(summary.caches)
+        return Restored(contents.events, purges, summary.peers, has_other_caches=is_other)
+
+    async def _write(self, file: StateFile, settle_s: float) -> None:
+        self._update_summary(settle_s)
+        version = self._version
+        summary = (self._applied, self._peers, self.contact_s)
+        callbacks, self._callbacks = self._callbacks, []
+        try:
+            if self.problem or (version, summary) != (self._written, self._written_summary):
+                changes = self._changes()
+                self._replaces_all = True  # unless this write is known to succeed
+                await self._thread.run(file.write, changes)
+                self._written = version
+                self._written_summary = summary
+                self._replaces_all = False
+                if self.problem:
+                    self.problem = ""
+                    self._report(GossipEvent, f"orders are stored in {file.path} again")
+        except DamagedStateError as error:
+            self._on_failure(file, error)
+            await self._set_aside(file, f"is damaged ({error})")
+        except (UnusableStateError, ConfigError) as error:
+            self._on_failure(file, error)
+        if self.problem:
+            callbacks = callbacks + self._callbacks
+            self._callbacks = []
+        for callback in callbacks:
+            callback()
+
+    def _update_summary(self, settle_s: float) -> None:
+        now = time.monotonic()
+        confirmed = self._confirmed
+        if not confirmed or now - confirmed[-1][0] >= UPDATE_EVERY_S or not settle_s:
+            confirmed.append((now, self._node.purges.confirmed))
+        while confirmed and confirmed[0][0] <= now - settle_s:
+            self._applied = confirmed.popleft()[1]
+        view = self._node.view()
+        others = [node.member.address for node in view.alive if node.name != view.self_name]
+        self._peers = others[:_PEERS_MAX] or self._peers
+        if others and self.has_joined:
+            self._note_contact()
+
+    def _note_contact(self) -> None:
+        self.contact_s = int(self._node.wall_s(time.monotonic())) // _HOUR_S * _HOUR_S
+
+    def _changes(self) -> Changes:
+        streams = self._node.purges.streams
+        shift_s = self._shift_s
+        # A row must follow the one before it, so a write that was too slow for that begins anew.
+        replaces_all = self._replaces_all or self._written[1] + 1 < streams.oldest
+        before = {} if replaces_all else self._events
+        added: list[Durable] = []
+        removed: list[tuple[EventKind, str]] = []
+        if replaces_all or self._written[0] != self._version[0]:
+            self._events = {
+                (event.kind, event.key): event for event in self._node.saved_events() if is_stored(event)
+            }
+            added = [event for key, event in self._events.items() if before.get(key) != event]
+            removed = [key for key in before if key not in self._events]
+        entries = streams.after(0 if replaces_all else self._written[1], len(streams))
+        summary = Summary(
+            cluster=self._cluster,
+            caches=self._caches,
+            peers=self._peers,
+            heads=streams.heads(),
+            applied=self._applied,
+            now=time.monotonic() + shift_s,
+            trimmed_at=streams.trimmed_at + shift_s if math.isfinite(streams.trimmed_at) else None,
+            contact_s=self.contact_s,
+        )
+        rows = [(entry.record, entry.ordered_at + shift_s) for entry in entries]
+        table = self.revocations.entries
+        replaces_ids = replaces_all or self._written_ids > 2 * len(table) + _OUTDATED_MIN
+        changed = (
+            dict(table)
+            if replaces_ids
+            else {ident: table[ident] for ident in self._changed_ids if ident in table}
+        )
+        self._written_ids = len(changed) + (0 if replaces_ids else self._written_ids)
+        self._changed_ids.clear()
+        contents = Contents(summary, added, rows, streams.serial, [changed] if changed else [])
+        return Changes(contents, removed, streams.oldest, replaces_all, replaces_ids)
+
+    async def _set_aside(self, file: StateFile, reason: str) -> None:
+        self.errors += 1
+        try:
+            unused = await self._thread.run(file.set_aside)
+        except UnusableStateError as error:
+            self._on_failure(file, error)
+        else:
+            self._report(
+                UrgentEvent,
+                f"{file.path} {reason}; it is now {unused.name}, and other nodes supply the orders",
+            )
+
+    def _on_failure(self, file: StateFile, error: Exception) -> None:
+        self.errors += 1
+        problem = f"{file.path} cannot be written ({error}), so this node keeps orders in memory only"
+        if problem != self.problem:
+            self._report(UrgentEvent, f"{problem}; check the folder's permissions and free space")
+        self.problem = problem
+
+    def _report(self, kind: type[GossipEvent], text: str) -> None:
+        self._on_event(kind("state", self._node.member.name, text, time.monotonic()))
+
+
+def is_stored(event: Durable) -> bool:
+    """Whether an event belongs in the file. The results of key commands are in the keys file, which operators edit."""
+    return not (event.kind is EventKind.OVERRIDE and event.key.startswith(KEY_COMMANDS))

@@ -1,0 +1,289 @@
+"""Prewarming: starts the jobs that fetch objects before viewers of this node request them.
+
+A job has one of three reasons:
+
+- An operator has announced or scheduled a path.
+- A stream rises somewhere, so its start is kept fresh.
+- Many viewers rewind to a segment elsewhere.
+
+The last two rest on what several viewers request. What one viewer requests may belong to their session, and fetching it
+would report an ad or start a transcoder.
+"""
+
+import asyncio
+import logging
+import time
+from collections import Counter, defaultdict
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import asdict
+from functools import partial
+from typing import Any
+
+from msgspec import Struct, convert, to_builtins
+
+from edge.cache.backend import Backend
+from edge.cache.base import NodeCache
+from edge.cache.segment_names import folder_of
+from edge.config import Config
+from edge.decide.orders.announced import DELAY_MAX_S
+from edge.decide.origins.popularity import (
+    Trend,
+    popular_rewinds,
+    popular_segments,
+    popular_streams,
+    stream_of,
+)
+from edge.decide.origins.prewarm import ReadyStreams, may_prefetch, select_rewinds
+from edge.decide.overload.policy import DegradationPolicy
+from edge.model import Durable, EventKind, Status
+from edge.node.member_queries import MemberQueries
+from edge.node.orders.announcements import ANNOUNCED_MAX, Announcements
+from edge.node.orders.events import DurableEvents
+from edge.node.orders.schedule import Schedule
+from edge.node.origins.prefetch import WAITING, Job, JobRunner
+from edge.state.bounded import BoundedDict
+from edge.state.overload.traffic import Traffic
+from edge.state.view import ClusterView
+
+log = logging.getLogger(__name__)
+
+UPDATE_EVERY_S = 1.0
+_SOON_S = 3.0  # a prefetch for viewers who are on their way is of no use later
+_JOBS_MAX = 128  # that are neither announced nor keep a stream ready
+_UNUSED_MAX = 3  # rewound segments of a rendition that nobody here plays
+_TRENDS_SHOWN = 20
+_QUESTION = "prewarm"
+_ANSWER_S = 3.0
+
+
+class Progress(Struct, frozen=True):
+    """The objects of an announcement at one node."""
+
+    path: str
+    zone: str
+    begun: bool
+    stored: int
+    waiting: int
+    failed: dict[str, int]  # by reason
+
+
+class Prewarmer:
+    """Prewarming on one node.
+
+    Args:
+        config: all settings of the node.
+
+    Raises:
+        ConfigError: an entry of `prewarm.events` is invalid.
+    """
+
+    def __init__(
+        self,
+        config: Config,
+        *,
+        view: Callable[[], ClusterView],
+        cache: NodeCache,
+        backend: Backend,
+        traffic: Traffic,
+        policy: Callable[[], DegradationPolicy],
+        events: DurableEvents,
+        queries: MemberQueries,
+        is_behind: Callable[[], bool] = bool,  # see `SessionRate`
+        schedule: Schedule | None = None,
+        wall: Callable[[], float] = time.time,  # this node's clock, seconds since 1970
+    ) -> None:
+        self._view = view
+        self._cache = cache
+        self._backend = backend
+        self._traffic = traffic
+        self._policy = policy
+        self._queries = queries
+        self._asking = asyncio.Lock()  # one round at a time, because it makes every node work
+        self._schedule = schedule
+        self._config = config.prewarm
+        self._runner = JobRunner(config, cache, backend, is_behind)
+        self._ready_streams = ReadyStreams(config.prewarm.rate_min)
+        self.announcements = Announcements(view, events, config.prewarm.events, wall)
+        self._tasks: dict[Job, asyncio.Task[None]] = {}
+        # By path
+        self._announced = BoundedDict[str, Job](ANNOUNCED_MAX)
+        self._ready: dict[str, Job] = {}
+        self._others: dict[str, Job] = {}
+        self._changed = asyncio.Event()
+        self._running = True
+        self.counters = self._runner.counters
+        events.subscribe(EventKind.SCHEDULE, "", self._on_event)
+        queries.handlers[_QUESTION] = self._answer
+
+    @property
+    def unused_bytes(self) -> int:
+        """Bytes that were fetched and are stored, but not yet requested."""
+        return sum(segment.size_bytes for segment in self._runner.unused.values())
+
+    async def run(self) -> None:
+        """Call `update` every `UPDATE_EVERY_S`, and whenever an announced path is due, until cancelled."""
+        self._running = True
+        try:
+            while True:
+                self.update()
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(self._pause_s()):
+                        await self._changed.wait()
+                        self._changed.clear()
+        finally:
+            self._running = False
+            for task in self._tasks.values():
+                task.cancel()
+            await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+
+    def update(self) -> None:
+        """Start and end jobs."""
+        now = time.monotonic()
+        policy = self._policy()
+        schedule = self._schedule
+        self._runner.update_unused(self._traffic.was_requested, now)
+        due = self.announcements.due()
+        if schedule:
+            due += schedule.due()
+            self._runner.scale_budgets(schedule.budget_factor())
+        scheduled = (path for event in (schedule.events if schedule else ()) for path in event.paths)
+        for path in self._announced.keys() - self.announcements.paths().union(scheduled):
+            self._cancel(self._announced.pop(path))
+        for path in dict.fromkeys(due):
+            self._fetch_announced(path, now)
+        if self._config.enabled and may_prefetch(self._view(), policy):
+            streams = popular_streams(self._view(), now, self._config.prefer)
+            self._keep_ready(self._ready_streams.update(streams, self._view(), now))
+            self._fetch_rewinds(streams, now)
+        else:
+            self._keep_ready([])
+
+    def status(self) -> dict[str, Any]:
+        """Popular streams and segments, announcements and counters, for `/v1/prewarm`."""
+        now = time.monotonic()
+        streams = popular_streams(self._view(), now, self._config.prefer)[:_TRENDS_SHOWN]
+        segments = popular_segments(self._view(), now, self._config.prefer)[:_TRENDS_SHOWN]
+        return {
+            "self": self._view().self_name,
+            "streams": [_to_json(trend, 2) | {"ready": trend.path in self._ready} for trend in streams],
+            "trending": [
+                _to_json(trend, 1) | {"held": self._backend.holds(trend.path)} for trend in segments
+            ],
+            "announced": self._announced_json(),
+            "counters": asdict(self.counters),
+            "unused_bytes": self.unused_bytes,
+        }
+
+    async def cluster_status(self) -> dict[str, Any]:
+        """As `status`. Each announcement also has `nodes`: its `Progress` at each member that it is for, or None."""
+        async with self._asking:
+            answers = await self._queries.ask(
+                self._queries.others(), _QUESTION, "all", list[Progress], _ANSWER_S
+            )
+        status = self.status()
+        answers[status["self"]] = convert(status["announced"], list[Progress])
+        known = {
+            (name, item.path, item.zone): to_builtins(item) for name in answers for item in answers[name]
+        }
+        members = [node.member for node in self._view().nodes if node.member.status is not Status.LEFT]
+        for entry in status["announced"]:
+            names = (member.name for member in members if entry["zone"] in ("", member.zone))
+            entry["nodes"] = {name: known.get((name, entry["path"], entry["zone"])) for name in names}
+        return status
+
+    async def _answer(self, _argument: str) -> list[dict[str, Any]]:
+        return self._announced_json()
+
+    def _announced_json(self) -> list[dict[str, Any]]:
+        return [entry | self._progress(entry) for entry in self.announcements.to_json()]
+
+    def _progress(self, announcement: dict[str, Any]) -> dict[str, Any]:
+        job = self._announced.get(announcement["path"]) if announcement["begun"] else None
+        problems = Counter(job.problems.values() if job else ())
+        return {"stored": problems.pop("", 0), "waiting": problems.pop(WAITING, 0), "failed": dict(problems)}
+
+    def _on_event(self, _event: Durable) -> None:
+        """Call `update` soon: a new announcement or scheduled event may be due."""
+        self._changed.set()
+
+    def _pause_s(self) -> float:
+        schedule = self._schedule
+        waits = (self.announcements.next_s(), schedule.next_s() if schedule else None)
+        return min([UPDATE_EVERY_S, *(wait_s for wait_s in waits if wait_s is not None)])
+
+    def _fetch_announced(self, path: str, now: float) -> None:
+        self._cancel(self._announced.get(path))
+        job = Job(path, now + DELAY_MAX_S, is_announced=True, problems={path: WAITING})
+        self._announced.put(path, self._start(job))
+
+    def _keep_ready(self, paths: Sequence[str]) -> None:
+        for path in self._ready.keys() - paths:
+            self._cancel(self._ready.pop(path))
+        for path in paths:
+            if path not in self._ready:
+                self._ready[path] = self._start(Job(path))
+
+    def _fetch_rewinds(self, streams: Sequence[Trend], now: float) -> None:
+        """Fetch the popular rewinds that are not cached here and have not just failed."""
+        view = self._view()
+        rewinds = popular_rewinds(view, now, self._config.prefer)
+        unused = self._jobs_by_rendition()
+        for target in select_rewinds(rewinds, view.self_name, self._config.rate_min):
+            path = self._cache.services.text_of(target)
+            if not path or path in self._others or self._runner.has_failed(path) or self._backend.holds(path):
+                continue
+            jobs = unused[stream_of(path)]
+            if self._may_be_rewound(path, streams, jobs):
+                jobs.append(job := Job(path, now + _SOON_S))
+                self._fetch_soon(job)
+
+    def _jobs_by_rendition(self) -> defaultdict[str, list[Job]]:
+        """The job of each segment that is being fetched, or that no viewer has requested since."""
+        jobs = defaultdict[str, list[Job]](list)
+        fetched = {path: segment.job for path, segment in self._runner.unused.items()}
+        for path, job in (fetched | self._others).items():
+            jobs[stream_of(path)].append(job)
+        return jobs
+
+    def _may_be_rewound(self, path: str, streams: Sequence[Trend], jobs: list[Job]) -> bool:
+        """Whether viewers here may want a segment: they play its rendition, or new ones would begin with it."""
+        if self._cache.live.is_watched(path):
+            return True
+        is_of_stream = any(path.startswith(f"{folder_of(stream.path)}/") for stream in streams)
+        if is_of_stream and not any(job.keeps_fresh for job in jobs):
+            return False
+        return sum(not (job.keeps_fresh or job.is_announced) for job in jobs) < _UNUSED_MAX
+
+    def _fetch_soon(self, job: Job) -> None:
+        if len(self._others) >= _JOBS_MAX:
+            self.counters.refused["queue"] += 1
+        else:
+            self._others[job.path] = self._start(job)
+
+    def _start(self, job: Job) -> Job:
+        if self._running:
+            self._tasks[job] = asyncio.create_task(self._runner.run(job))
+            self._tasks[job].add_done_callback(partial(self._on_end, job))
+        return job
+
+    def _cancel(self, job: Job | None) -> None:
+        if job in self._tasks:
+            self._tasks[job].cancel()
+
+    def _on_end(self, job: Job, task: asyncio.Task[None]) -> None:
+        del self._tasks[job]
+        if self._others.get(job.path) is job:
+            del self._others[job.path]
+        if not task.cancelled() and (error := task.exception()):
+            log.error("prewarming %s failed", job.path, exc_info=error)
+
+
+def _to_json(trend: Trend, digits: int) -> dict[str, Any]:
+    return {
+        "path": trend.path,
+        "rate": round(trend.rate, digits),
+        "score": round(trend.score, digits),
+        "zones": {zone: round(rate, digits) for zone, rate in trend.zones},
+        "nodes": len(trend.nodes),
+    }

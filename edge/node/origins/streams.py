@@ -1,0 +1,242 @@
+"""Tells other nodes when a live stream moves or restarts, and operators which are stuck, moved or unprotected.
+
+It also applies the origin that an operator has chosen for a stream.
+"""
+
+import asyncio
+import logging
+import time
+from collections import Counter
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+from msgspec.structs import replace
+
+from edge.cache.base import NodeCache
+from edge.cache.purge import Purge
+from edge.decide.orders.origin_changes import parse_url
+from edge.decide.origins.moves import (
+    CHOICE_PREFIX,
+    KEY_PREFIX,
+    MOVE_TTL_S,
+    RESTART_PREFIX,
+    Choice,
+    Move,
+    Reason,
+    event_key,
+    parse_choice,
+    parse_move,
+)
+from edge.decide.origins.stream_checks import StreamChecks
+from edge.gossip import GossipNode
+from edge.gossip.events import EventRejectedError
+from edge.http.keys import BadTargetError
+from edge.model import BODY_MAX_BYTES, ConfigError, Durable, EventKind, GossipEvent, UrgentEvent
+from edge.node.orders.events import DurableEvents
+from edge.node.orders.operator_changes import OperatorChanges
+
+log = logging.getLogger(__name__)
+
+REPORT_EVERY_S = 0.5
+REPORTED_MAX = 256  # streams
+CHECKED_MAX = 64  # streams at a time
+_RESTART_TTL_S = 60
+# Of the event log, so that operators' orders have room
+_LOG_SHARES = {KEY_PREFIX: 0.25, RESTART_PREFIX: 0.125}
+
+
+class StreamMonitor:
+    """The streams of one node.
+
+    Args:
+        cache: watches and moves the streams.
+        node: stores and distributes the events.
+        events: creates them, and reports new ones.
+        events_max: size of the event log.
+        on_event: called when a stream gets stuck, moves or recovers.
+    """
+
+    def __init__(
+        self,
+        cache: NodeCache,
+        node: GossipNode,
+        events: DurableEvents,
+        events_max: int,
+        on_event: Callable[[GossipEvent], None],
+    ) -> None:
+        self._cache = cache
+        self._streams = cache.streams
+        self._node = node
+        self._events = events
+        self._events_max = events_max
+        self._on_event = on_event
+        self._reported: dict[str, tuple[bool, str]] = {}  # whether it is stuck, and where it has moved
+        self.not_announced = 0  # moves and restarts; each node then has to notice them by itself
+        self.choices = OperatorChanges(node, events, parse_choice, lambda choice: bool(choice.origin))
+        self._streams.announce = self._announce_move
+        self._streams.announce_restart = self._announce_restart
+        events.subscribe(EventKind.OVERRIDE, RESTART_PREFIX, self._on_restart)
+        events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, self._on_move)
+        events.subscribe(EventKind.OVERRIDE, CHOICE_PREFIX, self._on_choice)
+
+    @property
+    def moves(self) -> Counter[str]:
+        """The moves that this node has decided, by reason."""
+        return self._streams.decided
+
+    async def run(self) -> None:
+        """Report changes until cancelled."""
+        while True:
+            self._end_moves_to_drained()
+            self.report()
+            await asyncio.sleep(REPORT_EVERY_S)
+
+    def status(self) -> list[dict[str, Any]]:
+        """The streams that are stuck, then those that are not at their usual origin."""
+        stuck = self._cache.stuck_streams()
+        moves = dict(self._streams.moves())
+        found = list[dict[str, Any]]()
+        for stream in [*sorted(stuck), *sorted(moves.keys() - stuck.keys())]:
+            service, origins = self._service_of(stream)
+            move = moves.get(stream)
+            move = move if move and move.to in origins[1:] else None
+            if stream in stuck:
+                playlist, (origin, reason, since) = stuck[stream]
+            elif move:
+                playlist = move.playlist
+                origin = move.left
+                reason = move.reason
+                since = move.since
+            else:
+                continue
+            found.append(
+                {"stream": stream, "service": service, "playlist": playlist, "origin": origin}
+                | {"reason": reason.value, "since": round(since, 1), "stuck": stream in stuck}
+                | {"moved_to": move.to if move else "", "aligned": move.aligned if move else True}
+            )
+            if len(found) == REPORTED_MAX:
+                break
+        return found
+
+    async def check(self, path: str, host: str) -> StreamChecks:
+        """Check the stream that viewers get for a host and a raw path; without a path, those watched at this node.
+
+        Raises:
+            ConfigError: the path is invalid.
+        """
+        watched = sorted(set(filter(self._cache.services.text_of, self._cache.live_streams())))
+        streams = [self._locate(path, host)] if path else watched
+        checks = await asyncio.gather(*map(self._cache.check_stream, streams[:CHECKED_MAX]))
+        return StreamChecks(checks, len(streams) - len(checks))
+
+    def choose(self, fields: dict[str, Any]) -> dict[str, Any]:
+        """Make `origin` the usual origin of `stream`, which may need a `host`. Without one, forget that choice.
+
+        Raises:
+            ConfigError: the path is invalid, or its service has no such origin.
+            EventRejectedError: there are too many choices or events.
+        """
+        path = self._locate(fields["stream"], fields.get("host", ""))
+        url = parse_url(fields["origin"]) if "origin" in fields else ""
+        _, origins = self._service_of(path)
+        if url and url not in origins:
+            hint = f"the origins of this stream that are not drained are: {', '.join(origins)}"
+            raise ConfigError("origin", f"{url} is not among them", hint)
+        return self.choices.add(Choice(path, url, self._events.wall_s()))
+
+    def chosen(self) -> dict[str, str]:
+        """The origins that operators have chosen, by stream."""
+        return {choice.path: choice.origin for choice in self.choices.all() if choice.origin}
+
+    def report(self) -> None:
+        """Create an event for each stream whose state has changed."""
+        now = time.monotonic()
+        before = self._reported
+        status = {state["stream"]: state for state in self.status()}
+        self._reported = {stream: (state["stuck"], state["moved_to"]) for stream, state in status.items()}
+        for stream, state in status.items():
+            if self._reported[stream] != before.get(stream):
+                self._on_event(UrgentEvent("stream", stream, _describe(state, self._streams.wall()), now))
+        for stream in sorted(before.keys() - status.keys()):
+            text = "is back at its usual origin" if before[stream][1] else "is no longer stuck"
+            self._on_event(GossipEvent("stream", stream, f"stream {stream} {text}", now))
+
+    def _locate(self, path: str, host: str) -> str:
+        """The path inside the cluster for a viewer's raw path and host."""
+        services = self._cache.services
+        try:
+            path = services.locate(host, path, "").key.path
+        except BadTargetError as error:
+            raise ConfigError("stream", f"is not valid: {error}", "use e.g. /live/main.m3u8") from None
+        if not services.table.publishes(path):
+            raise ConfigError("stream", "is not among the paths of its service", "see `edge services`")
+        return path
+
+    def _end_moves_to_drained(self) -> None:
+        """Or else the stream would move there again when the drain ends."""
+        for stream, move in list(self._streams.moves()):
+            if move.to not in self._service_of(stream)[1]:
+                if self._streams.moved[stream].is_own:
+                    self._announce_move(stream, replace(move, to=""))
+                self._streams.apply(stream, replace(move, to=""), 0.0, is_own=False)
+
+    def _service_of(self, stream: str) -> tuple[str, list[str]]:
+        """The name of a stream's service, and its origins, the usual one first."""
+        try:
+            name = self._cache.services.key_of(stream).service.name
+        except BadTargetError:
+            return "", []
+        origin = self._cache.origins.by_service.get(name)
+        return name, self._streams.origins_of(stream, origin.pool) if origin else []
+
+    def _announce_move(self, stream: str, move: Move) -> None:
+        self._announce(KEY_PREFIX, event_key(stream, move, self._node.member.zone), move.body, MOVE_TTL_S)
+
+    def _announce_restart(self, purge: Purge) -> None:
+        self._announce(RESTART_PREFIX, RESTART_PREFIX + purge.value[1:], purge.what, _RESTART_TTL_S)
+
+    def _announce(self, prefix: str, key: str, body: str, ttl_s: int) -> None:
+        others = sum(event.key.startswith(prefix) and event.key != key for event in self._node.durables())
+        try:
+            if others >= _LOG_SHARES[prefix] * self._events_max or len(body.encode()) > BODY_MAX_BYTES:
+                raise EventRejectedError("there are too many such events, or the names are too long")
+            self._events.create_override(key, body, ttl_s)
+        except (EventRejectedError, ConfigError) as error:
+            self.not_announced += 1
+            log.debug("other nodes are not told of %s: %s", key, error)
+
+    def _on_restart(self, event: Durable) -> None:
+        if event.origin != self._events.node_name:
+            with suppress(ConfigError):
+                path = f"/{event.key.removeprefix(RESTART_PREFIX)}"
+                self._streams.revalidate(
+                    Purge("prefix" if event.body == "prefix" else "url", path, soft=True)
+                )
+
+    def _on_move(self, event: Durable) -> None:
+        if parsed := parse_move(event, self._node.member.zone):
+            choice = self._streams.choice_of(parsed[0])
+            if choice is None or choice.at < event.created_s:
+                for_s = event.expires_ms / 1000 - self._events.wall_s()
+                self._streams.apply(*parsed, for_s, is_own=event.origin == self._events.node_name)
+
+    def _on_choice(self, event: Durable) -> None:
+        """A new choice replaces the move of its stream. Nothing says that the origins are aligned."""
+        self._streams.choices = sorted(self.choices.all(), key=lambda choice: -choice.at)
+        if choice := parse_choice(event):
+            stream = self._streams.name_of(choice.path)
+            _, origins = self._service_of(stream)
+            if origins and (for_s := choice.at + MOVE_TTL_S - self._events.wall_s()) > 0:
+                move = Move(origins[0], "", Reason.RESTARTED, choice.path, choice.at, aligned=False)
+                self._streams.apply(stream, move, for_s, is_own=False)
+
+
+def _describe(status: dict[str, Any], now: float) -> str:
+    where = f" at {status['origin']}" if status["origin"] else ""
+    state = ("has " if status["reason"] in ("ended", "restarted") else "is ") + status["reason"]
+    stalled_s = max(0.0, now - status["since"])
+    text = f"stream {status['stream']} {state}{where}, last advanced {stalled_s:.0f} s ago"
+    if status["stuck"]:
+        return f"{text}; viewers get nothing new"
+    return f"{text}; moved to {status['moved_to']}" + ("" if status["aligned"] else ", which is not aligned")

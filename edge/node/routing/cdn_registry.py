@@ -1,0 +1,98 @@
+"""Other CDNs that operators add, drain or remove while the cluster runs."""
+
+import time
+from collections.abc import Callable
+from typing import Any
+
+from edge.config.cdns import CDNS_MAX
+from edge.config.protection import Protection
+from edge.decide.orders.cdn_changes import KEY_PREFIX, SETTINGS, CdnChange, is_drained, parse_change
+from edge.decide.routing.cdns import CdnState
+from edge.gossip import GossipNode
+from edge.model import ConfigError, EventKind
+from edge.node.cdns import Cdns
+from edge.node.orders.events import DurableEvents
+from edge.node.orders.operator_changes import ACTIONS, OperatorChanges
+
+
+class CdnRegistry:
+    """Creates, applies and lists the changes of other CDNs.
+
+    Args:
+        node: stores and distributes the events.
+        events: creates them, and reports new ones.
+        cdns: the CDNs to change.
+    """
+
+    def __init__(
+        self, node: GossipNode, events: DurableEvents, cdns: Cdns, protection: Callable[[], Protection]
+    ) -> None:
+        self.changes = OperatorChanges(node, events, parse_change, self._lasts)
+        self._name = node.member.name
+        self._cdns = cdns
+        self._protection = protection
+        events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, lambda _: cdns.refresh())
+
+    def change(self, fields: dict[str, Any]) -> dict[str, Any]:
+        """Create a change from one of `add`, `drain`, `remove` and `reset`, which is a name, and from settings.
+
+        Raises:
+            ConfigError: there is no such CDN, or a setting is invalid.
+            EventRejectedError: the event log is full.
+        """
+        [action] = [name for name in ACTIONS if name in fields]
+        name = fields[action]
+        configured = {cdn.name: cdn for cdn in self._cdns.configured}
+        earlier = {stored.name: stored for stored in self.changes.all() if stored.action in ("add", "drain")}
+        if action != "add" and name not in configured | earlier:
+            known = ", ".join(configured | earlier) or "none"
+            raise ConfigError(action, f"no CDN is called {name!r}", f"known are: {known}")
+        if action == "add" and name not in configured | earlier and len(configured | earlier) >= CDNS_MAX:
+            raise ConfigError("add", f"there are {CDNS_MAX} CDNs", "remove one first")
+        settings = dict(earlier[name].settings) if name in earlier and action in ("add", "drain") else {}
+        settings |= {key: fields[key] for key in SETTINGS if key in fields}
+        change = CdnChange(name, action, settings)
+        change.apply(configured.get(name))
+        return self.changes.add(change)
+
+    def status(self) -> dict[str, Any]:
+        """All CDNs as this node sees them: those that get viewers first."""
+        changed_at = {
+            change.name: change.accepted_by for change in self.changes.all() if change.action != "reset"
+        }
+        states = sorted(
+            self._cdns.selector.states, key=lambda state: (is_drained(state.cdn), not state.healthy)
+        )
+        listed = [
+            _state_json(state)
+            | {
+                "changed_at": changed_at.get(state.cdn.name, ""),
+                "warning": self._protection().cdn_warning(state.cdn),
+            }
+            for state in states
+        ]
+        return {"self": self._name, "cdns": listed}
+
+    def _lasts(self, change: CdnChange) -> bool:
+        configured = [cdn.name for cdn in self._cdns.configured]
+        return change.action in ("add", "drain") or (change.action == "remove" and change.name in configured)
+
+
+def _state_json(state: CdnState) -> dict[str, Any]:
+    cdn = state.cdn
+    return {
+        "name": cdn.name,
+        "url": cdn.url,
+        "role": cdn.role,
+        "percent": cdn.percent,
+        "max_mbps": cdn.max_mbps,
+        "services": list(cdn.services),
+        "drained": is_drained(cdn),
+        "up": state.healthy,
+        "player_kbps": state.reports.median_kbps(time.monotonic()),
+        "viewers": state.viewers(time.monotonic()),
+        "sent": sum(state.sent.values()),
+        "refused": state.full,
+        "checks": state.checks,
+        "checks_failed": state.checks_failed,
+    }

@@ -1,0 +1,147 @@
+"""Publishes this node's steps of reroutes, applies those of all nodes, and tells operators."""
+
+import asyncio
+import logging
+import time
+from collections import Counter
+from collections.abc import Callable
+from typing import Any
+
+from edge.config import Config
+from edge.decide.routing.reroute_planner import ReroutePlanner, turn_s
+from edge.decide.routing.reroutes import KEY_PREFIX, REROUTE_TTL_S, Phase, Reroute, parse_reroute
+from edge.decide.viewers.path_quality import NetworkPath, PathStats, cluster_paths
+from edge.decide.viewers.quality import Place
+from edge.gossip import GossipNode
+from edge.gossip.events import EventRejectedError
+from edge.model import BODY_MAX_BYTES, ConfigError, Durable, EventKind, GossipEvent, UrgentEvent
+from edge.node.build import Serving
+from edge.node.orders.events import DurableEvents
+
+log = logging.getLogger(__name__)
+
+PLAN_EVERY_S = 1.0
+
+
+class Rerouter:
+    """Keeps `Serving.reroutes` current.
+
+    Args:
+        config: all settings.
+        gossip: has the reports of all nodes.
+        serving: follows the reroutes.
+        events: distributes them.
+        on_event: called for each step.
+    """
+
+    def __init__(
+        self,
+        config: Config,
+        gossip: GossipNode,
+        serving: Serving,
+        events: DurableEvents,
+        on_event: Callable[[GossipEvent], None],
+    ) -> None:
+        self._gossip = gossip
+        self._serving = serving
+        self._events = events
+        self._on_event = on_event
+        self._zone = config.node.zone
+        self._is_enabled = config.quality.reroute
+        self._planner = ReroutePlanner(self._zone, config.steering.shards, config.full_load)
+        self._reroutes = serving.reroutes
+        self._expiries = dict[Place, float]()  # Unix seconds
+        self.steps = Counter[Phase]()  # that this node has published
+        self.not_announced = 0
+        events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, self._apply)
+
+    async def run(self) -> None:
+        """Update every `PLAN_EVERY_S` until cancelled."""
+        while True:
+            self.update()
+            await asyncio.sleep(PLAN_EVERY_S)
+
+    def update(self) -> None:
+        """Forget what has expired, take the steps that are due, and renew the rest."""
+        wall_s = self._events.wall_s()
+        for place in [place for place, at in self._expiries.items() if at <= wall_s]:
+            del self._expiries[place]
+            if (expired := self._reroutes.pop(place)).phase is not Phase.ENDED:
+                self._on_change(expired.ended())
+        if not self._is_enabled:
+            return
+        view = self._gossip.view()
+        paths = cluster_paths(view, time.monotonic())
+        for step in self._planner.plan(view, paths, self._reroutes, self._serving.steering.cdns(), wall_s):
+            self.steps[step.phase] += self._publish(step)
+        for reroute in self.running():
+            renew_at = self._expiries[reroute.place] - REROUTE_TTL_S / 2 + turn_s(view, self._zone)
+            if reroute.bad_zone == self._zone and wall_s >= renew_at:
+                self._publish(reroute)
+
+    def running(self) -> list[Reroute]:
+        """Those that have not ended, by place."""
+        return [reroute for _, reroute in sorted(self._reroutes.items()) if reroute.phase is not Phase.ENDED]
+
+    def status(self) -> list[dict[str, Any]]:
+        """The running reroutes, for the admin port."""
+        return [_reroute_json(reroute) for reroute in self.running()]
+
+    def paths_status(self) -> list[dict[str, Any]]:
+        """The quality of all paths, for the admin port."""
+        paths = cluster_paths(self._gossip.view(), time.monotonic())
+        return [_path_json(path, paths[path]) for path in sorted(paths)]
+
+    def _publish(self, reroute: Reroute) -> bool:
+        try:
+            if len(reroute.body.encode()) > BODY_MAX_BYTES:
+                raise EventRejectedError("the names are too long")
+            self._events.create_override(reroute.key, reroute.body, REROUTE_TTL_S)
+        except (EventRejectedError, ConfigError) as error:
+            self.not_announced += 1
+            log.debug("%s is not changed: %s", reroute.key, error)
+            return False
+        return True
+
+    def _apply(self, event: Durable) -> None:
+        if (reroute := parse_reroute(event.body)) is None:
+            return
+        before = self._reroutes.get(reroute.place)
+        self._reroutes[reroute.place] = reroute
+        self._expiries[reroute.place] = event.expires_ms / 1000
+        if reroute != before:
+            self._on_change(reroute)
+
+    def _on_change(self, reroute: Reroute) -> None:
+        if self._serving.front:
+            self._serving.front.drop_routes()
+        kind = UrgentEvent if reroute.phase in (Phase.TRYING, Phase.STAYING) else GossipEvent
+        self._on_event(kind("reroute", reroute.bad_zone, reroute.describe(), time.monotonic()))
+
+
+def _reroute_json(reroute: Reroute) -> dict[str, Any]:
+    targets = [
+        {"to": target.source, "share": len(target.groups) / reroute.groups, "helped": target.has_helped}
+        for target in reroute.targets
+    ]
+    return {
+        "zone": reroute.place[0],
+        "isp": reroute.place[1],
+        "from": reroute.bad_zone,
+        "phase": reroute.phase.value,
+        "since": reroute.since,
+        "targets": targets,
+        "text": reroute.describe(),
+    }
+
+
+def _path_json(path: NetworkPath, stats: PathStats) -> dict[str, Any]:
+    return {
+        "zone": path.place[0],
+        "isp": path.place[1],
+        "at": path.source,
+        "viewers": round(stats.viewers),
+        "measured": stats.addresses,
+        "kbps": stats.kbps,
+        "poor": round(stats.poor_share, 4),
+    }

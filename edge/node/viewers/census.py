@@ -1,0 +1,188 @@
+"""The count of the cluster's viewers by stream, for people to read. No decision about a viewer depends on it.
+
+In each interval, every node asks the same one for the result. That one asks all for their counts, once. It keeps
+nothing between intervals, so any other node can take its place. A node that gets no result counts by itself.
+"""
+
+import asyncio
+import math
+import random
+import secrets
+import time
+from collections.abc import Callable
+from typing import NamedTuple
+from urllib.parse import quote, unquote
+
+from msgspec.structs import replace
+
+from edge.decide.viewers.census import (
+    EVERY_S,
+    MOVE_S,
+    Census,
+    Part,
+    add_up,
+    bridge_restart,
+    counted_nodes,
+    divide,
+    interval_s,
+    select,
+)
+from edge.gossip import GossipNode
+from edge.node.member_queries import MemberQueries
+from edge.public.port.front import FrontCache
+from edge.public.viewers.health import HealthMeter
+from edge.state.overload.traffic import Traffic
+from edge.state.viewers.active import LEFT_AFTER_S, VIEWER_TTL_S
+from edge.state.viewers.counts import Count, Selection, ViewerCounts
+from edge.state.viewers.usage import Usage
+
+_RESULT = "census"
+_COUNTS = "counts"
+_CLOCK_ERROR_S = 0.2  # between nodes; with more, a node gets the result of the interval before
+_TIMEOUT_SHARE = 0.75  # of an interval, for the counts
+_MISSED_MAX = 2  # for so many intervals a node keeps its part, while another one takes over
+_AFTER_LEAVING_S = VIEWER_TTL_S - 1  # a viewer still counts; it leaves about a second after its last request
+
+
+class _Result(NamedTuple):
+    census: Census
+    own: Part | None  # of the node that has asked; None: its counts were late
+
+
+class CensusTaker:
+    """Asks and answers.
+
+    Args:
+        gossip: has the state of the cluster, and its clock.
+        queries: asks the other members.
+        traffic: counts bytes.
+        meter: counts the viewers of this process.
+        front: counts those of other processes, if there is one.
+    """
+
+    def __init__(
+        self,
+        gossip: GossipNode,
+        queries: MemberQueries,
+        traffic: Traffic,
+        meter: HealthMeter,
+        front: FrontCache | None,
+    ) -> None:
+        self._gossip = gossip
+        self._queries = queries
+        self._traffic = traffic
+        self._meter = meter
+        self._front = front
+        self._name = gossip.member.name
+        self.cluster = Census()
+        self.own = Part()
+        self.on_usage: Callable[[Usage], None] = lambda _: None
+        self._secret = secrets.randbits(32)
+        self._complete_at = -math.inf  # of `cluster`
+        self._missed = 0  # intervals in a row without a part
+        self._own_at = time.monotonic()
+        self._reported_at = time.monotonic()
+        self._collecting = asyncio.Lock()
+        self._collected_in = -1  # the number of an interval
+        self._collected = (Census(), dict[str, Part]())
+        queries.handlers[_RESULT] = lambda name: self._result_for(unquote(name))
+        queries.handlers[_COUNTS] = lambda numbers: self._count(Selection(*map(int, numbers.split(","))))
+
+    @property
+    def replaces_gossip(self) -> bool:
+        """Whether `cluster` has the better totals. Gossip is newer, and as good with one node or very many."""
+        return len(self.cluster.counted) > 1 and interval_s(self._gossip.view()) == EVERY_S
+
+    @property
+    def watching(self) -> int:
+        """The viewers of the cluster."""
+        if self.replaces_gossip:
+            return self.cluster.watching
+        return sum(node.load.value.streams for node in self._gossip.view().alive if node.load)
+
+    async def run(self) -> None:
+        """Take a census in each interval until cancelled."""
+        turn = random.random()  # many nodes must not ask at once
+        while True:
+            every_s = interval_s(self._gossip.view())
+            offset_s = _CLOCK_ERROR_S + turn * (every_s - EVERY_S)
+            await asyncio.sleep(every_s - self._wall_s() % every_s + offset_s)
+            await self._update(every_s)
+
+    def report_usage(self) -> None:
+        """Give `on_usage` what viewers have watched since the last call."""
+        now = time.monotonic()
+        start_s = self._gossip.wall_s(self._reported_at)
+        self._reported_at = now
+        self.on_usage(Usage(start_s, self._gossip.wall_s(now), self.own.watching, self._traffic.sent.take()))
+
+    async def _update(self, every_s: float) -> None:
+        result = await self._ask(every_s + 1)
+        view = self._gossip.view()
+        self._set_cluster(result.census if result else add_up(view, {self._name: self.own}))
+        if result and result.own:
+            self._missed = 0
+            self._set_own(bridge_restart(result.own, result.census, self.cluster, view))
+        else:
+            self._missed += 1
+        if self._missed > _MISSED_MAX:
+            counts = {self._name: await self._count(Selection())}
+            self._set_own(divide(counts, self._traffic.viewers.share)[self._name])
+
+    async def _ask(self, timeout_s: float) -> _Result | None:
+        nodes = counted_nodes(self._gossip.view())
+        if not nodes or nodes[0].name == self._name:
+            return await self._result_for(self._name)
+        answers = await self._queries.ask(nodes[:1], _RESULT, quote(self._name), _Result, timeout_s)
+        return answers.get(nodes[0].name)
+
+    def _set_cluster(self, census: Census) -> None:
+        now = time.monotonic()
+        if not census.lacks_node_of(self.cluster) or now >= self._complete_at + MOVE_S:
+            self.cluster = census
+            self._complete_at = now
+        else:
+            self.cluster = replace(self.cluster, refused=census.refused)
+
+    def _set_own(self, own: Part) -> None:
+        """Also take back the time for which viewers have counted after they left."""
+        self.report_usage()
+        now = time.monotonic()
+        if self.own.left:
+            # A count finds only those who are in their last seconds.
+            factor = (now - self._own_at) / (VIEWER_TTL_S - LEFT_AFTER_S)
+            viewers = {stream: -factor * left for stream, left in self.own.left.items()}
+            self.on_usage(Usage(self._wall_s() - _AFTER_LEAVING_S, self._wall_s(), viewers, {}))
+        self.own = own
+        self._own_at = now
+
+    async def _result_for(self, node: str) -> _Result:
+        interval = int(self._wall_s() // interval_s(self._gossip.view()))
+        async with self._collecting:
+            if interval != self._collected_in:
+                self._collected = await self._collect()
+                self._collected_in = interval
+        census, parts = self._collected
+        return _Result(census, parts.get(node))
+
+    async def _collect(self) -> tuple[Census, dict[str, Part]]:
+        view = self._gossip.view()
+        nodes = counted_nodes(view)
+        others = [node for node in nodes if node.name != self._name]
+        selection = select(nodes, self._secret) if others else Selection()
+        numbers = ",".join(map(str, selection))
+        own, answers = await asyncio.gather(
+            self._count(selection),
+            self._queries.ask(others, _COUNTS, numbers, ViewerCounts, _TIMEOUT_SHARE * interval_s(view)),
+        )
+        parts = divide({self._name: own} | answers, self._traffic.viewers.share)
+        return add_up(self._gossip.view(), parts), parts
+
+    async def _count(self, selection: Selection) -> ViewerCounts:
+        """The viewers of all processes of this node."""
+        counts = await self._front.count_viewers(selection) if self._front else []
+        counts.append(self._meter.count(selection, time.monotonic()))
+        return ViewerCounts(*map(Count.merge, zip(*counts, strict=True)))
+
+    def _wall_s(self) -> float:
+        return self._gossip.wall_s(time.monotonic())

@@ -1,0 +1,172 @@
+"""Adds up the health of this node's viewers, and sends it to the cluster. Its work does not grow with their number."""
+
+import asyncio
+import math
+import time
+from collections import Counter, defaultdict
+from collections.abc import Callable, Mapping
+
+from edge.cache.base import NodeCache
+from edge.decide.overload.caps import BANDWIDTH, LINK, OVERRIDE, SHARED, Limit, capped_viewers
+from edge.decide.routing.reroutes import Reroutes
+from edge.decide.viewers.health import ClusterHealth, by_place, cluster_health
+from edge.decide.viewers.path_quality import path_reports, sum_paths
+from edge.decide.viewers.quality import Place
+from edge.decide.viewers.vanished import TROUBLED_SHARE, VanishedViewers
+from edge.gossip import GossipNode
+from edge.http.keys import path_of
+from edge.model import NO_HEALTH, PATH_MAX_BYTES, STUCK_STREAMS_TOLD, CappedViewers, PathQuality, ViewerHealth
+from edge.node.viewers.census import CensusTaker
+from edge.public.overload.audience import Audience
+from edge.public.overload.ladders import VariantIndex
+from edge.public.port.front import FrontCache
+from edge.public.routing.steering_reports import RerouteReports
+from edge.public.viewers.health import SURVEY_EVERY_S, HealthMeter, Survey, add_surveys
+from edge.state.bounded import BoundedDict
+from edge.state.viewers.session_health import State
+
+_ENDED_SHARE = 0.25  # of the viewers; if their stream has ended, nobody counts as vanished
+_ENDED_FOR_S = 30.0
+_AFTER_CAP_S = 90.0  # until players are back at their bitrates
+_CAPPED_PLACES_MAX = 1024
+_AFTER_PARTITION_S = 10.0  # its last nodes answer a moment after it has ended
+
+
+class HealthMonitor:
+    """The health of viewers, as one node knows it.
+
+    Args:
+        gossip: has the reports of all nodes.
+        meter: of this process.
+        cache: knows the live streams.
+        front: has the meters of other processes, if there is one.
+        viewers_min: see `by_place`.
+        audience: has the bitrate caps.
+        reroutes: the current ones.
+        reports: of the players that these have sent to other CDNs.
+        ladders: have the bitrates of withdrawn renditions.
+        census: counts distinct viewers.
+    """
+
+    def __init__(
+        self,
+        gossip: GossipNode,
+        meter: HealthMeter,
+        cache: NodeCache,
+        front: FrontCache | None,
+        viewers_min: int,
+        *,
+        audience: Audience,
+        reroutes: Reroutes,
+        reports: RerouteReports,
+        ladders: VariantIndex,
+        census: CensusTaker,
+    ) -> None:
+        self._ladders = ladders
+        self._census = census
+        self._cut_off_until: dict[str, float] = {}  # by node
+        self._audience = audience
+        self._reroutes = reroutes
+        self._reports = reports
+        self._capped_at = BoundedDict[Place, float](_CAPPED_PLACES_MAX)
+        self._gossip = gossip
+        self._meter = meter
+        self._cache = cache
+        self._front = front
+        self._viewers_min = viewers_min
+        self._vanished = VanishedViewers()
+        self._ended_at = -math.inf
+        self._place = gossip.member.zone, gossip.member.isp
+        self.own = ViewerHealth(by_place({}, self._place, 0, viewers_min))
+        self.unreachable: dict[str, int] = {}  # viewers who have vanished with other nodes, by node
+        self.streams: dict[str, bool] = {}  # the live ones, and whether they advance
+        self.refusals_overflowed = 0
+
+    async def run(self, is_leaving: Callable[[], bool]) -> None:
+        """Update every `SURVEY_EVERY_S` until cancelled."""
+        while True:
+            self.update(time.monotonic(), is_leaving=is_leaving())
+            await asyncio.sleep(SURVEY_EVERY_S)
+
+    def update(self, now: float, *, is_leaving: bool) -> None:
+        """Survey the viewers, and publish the result."""
+        stuck = self._cache.stuck_streams()
+        name_of = self._cache.streams.name_of
+        self.streams = {name: name not in stuck for name in sorted({*self._cache.live_streams(), *stuck})}
+        own = self._meter.survey(lambda playlist: name_of(playlist) in stuck, now)
+        survey = add_surveys([own, *(self._front.surveys() if self._front else ())])
+        self.refusals_overflowed = survey.overflowed
+        if survey.share(lambda state: state is State.ENDED) >= _ENDED_SHARE:
+            self._ended_at = now
+        self.unreachable = self._vanished.update(
+            self._gossip.view(),
+            now,
+            is_troubled=survey.share(lambda state: state.is_trouble) >= TROUBLED_SHARE,
+            may_lose=is_leaving or now < self._ended_at + _ENDED_FOR_S,
+        )
+        self._note_partition(now)
+        vanished = self.unreachable.pop(self._gossip.member.name, 0)
+        told = [name for name in sorted(stuck) if len(name.encode()) <= PATH_MAX_BYTES]
+        self.own = ViewerHealth(
+            by_place(survey.viewers, self._place, vanished, self._viewers_min),
+            dict(survey.refused),
+            tuple(told[:STUCK_STREAMS_TOLD]),
+            self._paths(survey, now),
+            self._capped(survey),
+        )
+        has_content = survey.viewers or survey.refused or vanished or told or self.own.paths
+        self._gossip.set_health(self.own if has_content else NO_HEALTH, now)
+
+    def cluster(self) -> ClusterHealth:
+        """The sums of all nodes."""
+        sums = cluster_health(self._gossip.view(), self.unreachable, time.monotonic(), self._cut_off_until)
+        if self._census.replaces_gossip:
+            refused = self._census.cluster.refused
+            sums.refused = +Counter({reason: round(viewers) for reason, viewers in refused.items()})
+        return sums
+
+    @property
+    def refused(self) -> Mapping[str, float]:
+        """This node's part of the refused viewers, by reason. The parts of all nodes add up."""
+        return self._census.own.refused if len(self._gossip.view().alive) > 1 else self.own.refused
+
+    def _note_partition(self, now: float) -> None:
+        self._cut_off_until = {name: until for name, until in self._cut_off_until.items() if now < until}
+        if partition := self._gossip.view().partition:
+            self._cut_off_until |= dict.fromkeys(partition.lost, now + _AFTER_PARTITION_S)
+
+    def _capped(self, survey: Survey) -> tuple[CappedViewers, ...]:
+        audience = self._audience
+        own_zone, own_isp = self._place
+        viewers = defaultdict[Place, float](float)
+        for (zone, isp, _), count in survey.viewers.items():
+            viewers[zone or own_zone, isp or own_isp] += count
+        caps = {
+            OVERRIDE if audience.policy.hides_renditions else BANDWIDTH: audience.policy.cap_kbps,
+            SHARED: audience.others_cap_kbps,
+        }
+        of_node = [Limit(kbps, reason, (own_zone, "")) for reason, kbps in caps.items() if kbps]
+        return capped_viewers(viewers, audience.quality.caps.agreed, of_node, self._caps_of_streams())
+
+    def _caps_of_streams(self) -> list[tuple[Limit, float]]:
+        """For each stream with withdrawn renditions: its cap, and its share of the viewers."""
+        withdrawn = self._audience.withdrawn
+        name_of = self._cache.streams.name_of
+        caps = {name_of(path_of(target)): self._ladders.limit_kbps(target, withdrawn) for target in withdrawn}
+        viewers = self._census.own.watching
+        return [
+            (Limit(kbps, LINK, (self._place[0], "")), viewers[stream] / sum(viewers.values()))
+            for stream, kbps in caps.items()
+            if kbps and viewers.get(stream)
+        ]
+
+    def _paths(self, survey: Survey, now: float) -> tuple[PathQuality, ...]:
+        """The quality of the paths to this node. What the node itself causes does not count against them."""
+        audience = self._audience
+        paths = sum_paths((*survey.paths.items(), *self._reports.samples(now)))
+        for (place, _), stats in paths.items():
+            if audience.withdrawn or audience.zone_cap_kbps or audience.quality.caps.cap(*place):
+                self._capped_at.put(place, now)
+            if now < self._capped_at.get(place, -math.inf) + _AFTER_CAP_S:
+                stats.poor = 0 if audience.withdrawn else stats.stalled
+        return path_reports(paths, self._reroutes, self._viewers_min)

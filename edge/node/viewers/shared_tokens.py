@@ -1,0 +1,91 @@
+"""Finds tokens that are used from many addresses, by asking all members (`edge.state.viewers.token_use`)."""
+
+import asyncio
+import time
+import zlib
+from collections.abc import Awaitable, Callable, Collection
+from typing import Any
+
+from edge.node.member_queries import MemberQueries
+from edge.state.networks import parse_address
+from edge.state.orders.revocations import Id, Revocations
+from edge.state.view import ClusterView
+from edge.state.viewers.token_use import CANDIDATES_MAX, WINDOW_S, Addresses, merge_addresses
+
+_QUESTION = "tokens"
+MANY_ADDRESSES = 5  # a phone that moves between Wi-Fi and a mobile network, with IPv4 and IPv6, has four
+ADDRESSES_ASKED_MAX = 1_000_000
+_ROUND_S = 3.0
+_REUSED_S = 1.0  # the result of a search, because it makes every node work
+
+
+class SharedTokens:
+    """Searches the cluster.
+
+    Args:
+        view: the current state of the cluster.
+        queries: asks the other members.
+        local: `TokenUse.addresses` of all processes of this node.
+        revocations: of this node.
+    """
+
+    def __init__(
+        self,
+        view: Callable[[], ClusterView],
+        queries: MemberQueries,
+        local: Callable[[Collection[str]], Awaitable[Addresses]],
+        revocations: Revocations,
+    ) -> None:
+        self._view = view
+        self._queries = queries
+        self._local = local
+        self._revocations = revocations
+        self._lock = asyncio.Lock()
+        self._found: dict[str, Addresses] = {}  # by node
+        self._found_at = float("-inf")
+        queries.handlers[_QUESTION] = self._own_use
+
+    async def search(self, addresses_min: int) -> dict[str, Any]:
+        """The tokens that were used from at least so many addresses lately, those with the most first."""
+        async with self._lock:
+            if time.monotonic() >= self._found_at + _REUSED_S:
+                found = await self._round(())
+                if candidates := merge_addresses(found.values()):
+                    found |= await self._round(candidates)
+                self._found = found
+                self._found_at = time.monotonic()
+        found = self._found
+        view = self._view()
+        tokens = [
+            {
+                "id": token_id,
+                "addresses": len(addresses),
+                "nodes": sum(token_id in part for part in found.values()),
+                "revoked": token_id in self._revocations,
+            }
+            for token_id, addresses in merge_addresses(found.values()).items()
+            if len(addresses) >= addresses_min
+        ]
+        missing = sorted(node.name for node in view.alive if node.name not in found)
+        return {"self": view.self_name, "window_s": WINDOW_S, "tokens": tokens, "missing": missing}
+
+    async def _round(self, token_ids: Collection[str]) -> dict[str, Addresses]:
+        ids = ".".join(("ids", *token_ids))
+        own, others = await asyncio.gather(
+            self._own_use(ids),
+            self._queries.ask(self._queries.others(), _QUESTION, ids, dict[Id, list[str]], _ROUND_S),
+        )
+        return others | {self._view().self_name: own}
+
+    async def _own_use(self, ids: str) -> Addresses:
+        """This node's part of a round. It has checksums in place of addresses."""
+        found = await self._local(ids.split(".")[1 : CANDIDATES_MAX + 1])
+        return merge_addresses(
+            [{token_id: map(_checksum, addresses) for token_id, addresses in found.items()}]
+        )
+
+
+def _checksum(address: str) -> str:
+    """The same for all addresses of an IPv6 network, because its devices change theirs."""
+    version, number = parse_address(address) or (0, 0)
+    return f"{zlib.crc32(f'{version} {number >> 64 if version == 6 else number}'.encode()):x}"

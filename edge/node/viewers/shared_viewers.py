@@ -1,0 +1,118 @@
+"""Viewers whose requests a proxy spreads over the nodes of a zone address count once, and get one bitrate cap.
+
+The nodes ask each other for samples of their viewers, which are too large for gossip.
+"""
+
+import asyncio
+import hmac
+import math
+import time
+from typing import Annotated, NamedTuple
+
+import msgspec
+
+from edge.decide.routing.zone_address import own_share, sharing_address
+from edge.gossip import GossipNode
+from edge.node.member_queries import MemberQueries
+from edge.public.overload.audience import Audience
+from edge.public.port.front import FrontCache
+from edge.state.overload.traffic import Traffic
+from edge.state.viewers.active import SAMPLE_SIZE, Sampling, ViewerSample
+
+EVERY_S = 1.0
+ASKED_MAX = 8  # nodes in one round; in a larger zone they take turns
+_QUESTION = "viewers"
+_ANSWER_S = 3.0
+_KEPT_S = (
+    60.0  # an answer counts until the next one; without it, the viewers of a busy node would count twice
+)
+_SPREAD_SHARE = 0.9  # below this share, the viewers of this node use others as well
+
+
+class _Answer(msgspec.Struct):
+    hashes: Annotated[list[int], msgspec.Meta(max_length=SAMPLE_SIZE)]
+    cap_kbps: Annotated[int, msgspec.Meta(gt=0)] | None  # that the node has set because of its own shortage
+
+
+class _Known(NamedTuple):
+    at: float
+    answer: _Answer
+    own_before: ViewerSample  # this node's sample of the round before
+
+
+class SharedViewers:
+    """Compares this node's viewers with those of the others.
+
+    Args:
+        gossip: has the state of the cluster, and its keys.
+        queries: asks the other members.
+        traffic: counts viewers.
+        audience: has the bitrate caps.
+        front: counts viewers too, if there is one.
+    """
+
+    def __init__(
+        self,
+        gossip: GossipNode,
+        queries: MemberQueries,
+        traffic: Traffic,
+        audience: Audience,
+        front: FrontCache | None,
+    ) -> None:
+        self._gossip = gossip
+        self._queries = queries
+        self._traffic = traffic
+        self._audience = audience
+        self._front = front
+        self.share = 1.0  # for how much each viewer counts here
+        self._sample = ViewerSample()
+        self._known: dict[str, _Known] = {}  # by node
+        self._asked_at: dict[str, float] = {}
+        queries.handlers[_QUESTION] = self._answer
+
+    async def run(self) -> None:
+        """Compare every `EVERY_S` until cancelled."""
+        while True:
+            await asyncio.gather(self._compare(), asyncio.sleep(EVERY_S))
+
+    async def _compare(self) -> None:
+        earlier = self._sample
+        now = time.monotonic()
+        self._take_sample()
+        others = [
+            node for node in sharing_address(self._gossip.view()) if node.load and node.load.value.streams
+        ]
+        self._asked_at = {node.name: self._asked_at.get(node.name, -math.inf) for node in others}
+        asked = sorted(others, key=lambda node: self._asked_at[node.name])[:ASKED_MAX] if self._sample else []
+        self._asked_at |= dict.fromkeys((node.name for node in asked), now)
+        answers = await self._queries.ask(asked, _QUESTION, "", _Answer, _ANSWER_S)
+        oldest = now - _KEPT_S
+        self._known = {
+            name: sample
+            for name, sample in self._known.items()
+            if name in self._asked_at and sample.at > oldest
+        }
+        self._known |= {name: _Known(now, answer, earlier) for name, answer in answers.items()}
+        known = self._known.values()
+        # Viewers who came after an answer would seem to use only this node.
+        settled = min(known, key=lambda sample: sample.at).own_before if known else earlier
+        own = {viewer: weight * (viewer in settled) for viewer, weight in self._sample.items()}
+        self.share = own_share(own, [sample.answer.hashes for sample in known]) or self.share
+        caps = [
+            sample.answer.cap_kbps
+            for sample in known
+            if sample.answer.cap_kbps and self.share < _SPREAD_SHARE
+        ]
+        self._audience.others_cap_kbps = min(caps, default=None)
+
+    def _take_sample(self) -> None:
+        """Give the share to all processes that count viewers, and merge their samples."""
+        key = min(self._gossip.keys.ring.keys)  # it changes at most once in a rotation
+        sampling = Sampling(self.share, int.from_bytes(hmac.digest(key, b"samples of viewers", "sha256")[:4]))
+        merged = self._traffic.sample_viewers(sampling, time.monotonic())
+        for sample in self._front.sample_viewers(sampling) if self._front else ():
+            merged |= sample
+        self._sample = dict(sorted(merged.items())[:SAMPLE_SIZE])
+
+    async def _answer(self, _: str) -> _Answer:
+        return _Answer(list(self._sample), self._audience.policy.cap_kbps)

@@ -1,0 +1,1 @@
+"""The subject "port" of `edge.public`."""

@@ -1,0 +1,50 @@
+"""Keeps the choice of zones current, for the name server and for sessions that DNS has led to this node."""
+
+import math
+import time
+from collections.abc import Callable, Iterable
+
+from edge.config import Config
+from edge.decide.orders.schedule import ScheduledEvent
+from edge.decide.routing.zone_choice import ZoneChoice, sum_zones
+from edge.state.view import VIEW_AGE_S, ClusterView
+
+_VIEW_AGES = 4  # for so many a choice is used: 0.2 s, and longer in large clusters
+
+
+class CurrentZones:
+    """The zones as this node knows them; none without `dns.domain`.
+
+    Args:
+        config: all settings.
+        view: the current state of the cluster.
+        near_events: the scheduled events that are running or about to begin.
+    """
+
+    def __init__(
+        self,
+        config: Config,
+        view: Callable[[], ClusterView],
+        near_events: Callable[[], Iterable[ScheduledEvent]],
+    ) -> None:
+        self.view = view
+        self._near_events = near_events
+        self._is_enabled = bool(config.dns.domain)
+        self._full_load = config.full_load
+        self._choice = ZoneChoice(())
+        self._refreshed_at = -math.inf
+        self.max_age_s = _VIEW_AGES * VIEW_AGE_S
+
+    def choice(self) -> ZoneChoice:
+        """A choice that is at most `max_age_s` old."""
+        is_due = self._is_enabled and time.monotonic() >= self._refreshed_at + self.max_age_s
+        return self.refresh() if is_due else self._choice
+
+    def refresh(self) -> ZoneChoice:
+        """The choice for the current view. If all nodes for viewers are forgotten, the last one stays."""
+        view = self.view()
+        self._refreshed_at = time.monotonic()
+        self.max_age_s = _VIEW_AGES * view.max_age_s
+        if zones := sum_zones(view, self._full_load, self._near_events()):
+            self._choice = ZoneChoice(zones)
+        return self._choice

@@ -1,0 +1,234 @@
+"""Measures the health of the viewers that one process counts: the main process, or with nginx each worker.
+
+It follows at most `SESSIONS_MAX` sessions, chosen by a hash of their names. All others cost only that hash.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass
+from functools import lru_cache
+from typing import NamedTuple
+
+from edge.cache.durations import ENDED, duration_of
+from edge.cache.segment_names import folder_of, split_number
+from edge.decide.viewers.path_quality import NetworkPath, PathStats, sum_paths
+from edge.decide.viewers.restrictions import REASONS as PLACE_REASONS
+from edge.decide.viewers.restrictions import UNKNOWN
+from edge.http.cmcd import NOTHING, parse
+from edge.http.keys import Kind
+from edge.http.request import client_name
+from edge.http.response import DEGRADED, FULL
+from edge.public.viewers.finished import Finished
+from edge.public.viewers.geo import Locator
+from edge.state.bounded import BoundedDict
+from edge.state.networks import client_network
+from edge.state.viewers.active import Viewers
+from edge.state.viewers.counts import Selection, ViewerCounts
+from edge.state.viewers.goodput import Goodput
+from edge.state.viewers.refused import Refusal, RefusedViewers
+from edge.state.viewers.session_health import BUFFER_SEGMENTS, Segment, SessionHealth, State
+
+SURVEY_EVERY_S = 1.0
+SESSIONS_MAX = 256
+_TRACKS_MAX = 4096
+_BEHIND_MAX = 32  # segments; after a lower number, the encoder may have started again
+_SILENCE_MAX_S = 45.0  # on a thin path, one segment can take so long
+_STICKY_SHARE = 0.8  # of a viewer's requests; with less, its goodput here varies by chance
+_FAILED_FROM = 400
+_SERVER_ERROR = 500
+_WRONG_RANGE = 416
+
+
+class Survey(NamedTuple):
+    """The viewers of one process at one moment."""
+
+    viewers: Mapping[tuple[str, str, State], float] = {}  # by zone, provider and state; empty if unknown
+    refused: Mapping[str, int] = {}  # by reason
+    overflowed: int = 0  # see `RefusedViewers`
+    paths: Mapping[NetworkPath, PathStats] = {}  # of the viewers whose zone is known
+
+    def share(self, counts: Callable[[State], bool]) -> float:
+        """Of the viewers whose state counts, 0 to 1."""
+        counted = sum(count for (_, _, state), count in self.viewers.items() if counts(state))
+        return counted and counted / sum(self.viewers.values())
+
+
+@dataclass(slots=True)
+class _Numbers:
+    """What all sessions have requested of a track."""
+
+    newest: int
+    step: int  # see `Segment`; 0: unknown
+    advanced_at: float
+
+
+class HealthMeter:
+    """Follows sessions and refusals.
+
+    Args:
+        viewers: counts the viewers of this process. A session is followed for as long as it counts there.
+        locator: finds their places.
+        durations: returns `LiveStreams.durations` of the whole node.
+    """
+
+    def __init__(
+        self, viewers: Viewers, locator: Locator, durations: Callable[[], Mapping[str, float]]
+    ) -> None:
+        self._viewers = viewers
+        self._locator = locator
+        self._durations = durations
+        self._refused = RefusedViewers()
+        self._sessions: dict[str, SessionHealth] = {}  # by viewer
+        self._goodputs: dict[str, Goodput] = {}  # by viewer, if its zone is known; they outlast a silence
+        self._mask = 0  # a session is followed if its hash has none of these bits
+        self._numbers = BoundedDict[str, _Numbers](_TRACKS_MAX)  # by track
+
+    def on_request(self, viewer: str, request: Finished, now: float) -> bool:
+        """Note a viewer's request for an object. If this returns True, `on_segment` has to follow."""
+        status = request.status
+        if status < _FAILED_FROM:
+            self._refused.remove(viewer)
+        if hash(viewer) & self._mask:
+            return False
+        session = self._sessions.get(viewer) or self._begin(viewer, request, now)
+        if session is None or request.kind is Kind.OTHER:
+            return False
+        if goodput := self._goodputs.get(viewer):
+            goodput.requested_at = now
+        if request.kind is Kind.PLAYLIST:
+            session.playlist = request.path
+        if status >= _SERVER_ERROR or (status >= _FAILED_FROM and status != _WRONG_RANGE and session.track):
+            session.on_failure(self._segment(request.target), now)
+        return request.segment is not None
+
+    def on_segment(self, viewer: str, request: Finished, now: float) -> None:
+        """A session that is followed has got a segment."""
+        session = self._sessions[viewer]
+        segment = self._segment(request.target, now)
+        if goodput := self._goodputs.get(viewer):
+            goodput.on_segment(segment, request.size_bytes, now)
+        cmcd = request.cmcd
+        fields = request.cmcd_fields
+        # Parsing takes longer than all the rest, and seldom changes the result.
+        may_matter = session.is_empty(segment, now) or "bs" in cmcd or "bs" in "".join(fields)
+        said = parse(cmcd, fields) if may_matter else NOTHING
+        session.on_segment(segment, now, buffer_s=(said.bl or 0) / 1000, has_stalled=said.bs)
+
+    def on_refused(self, viewer: str, address: str, user_agent: str, refusal: str, now: float) -> None:
+        """A viewer has got a response with a `Response.refusal`."""
+        is_token = refusal not in (FULL, DEGRADED, *PLACE_REASONS)
+        reason = f"token_{refusal}" if is_token else "unknown_country" if refusal == UNKNOWN else refusal
+        refused = Refusal(address, client_name(address, user_agent), reason)
+        self._refused.add(viewer, refused, now, has_played=self._viewers.has_played(viewer))
+
+    def count(self, selection: Selection, now: float) -> ViewerCounts:
+        """Count the watching and the refused viewers, for the census."""
+        return ViewerCounts(self._viewers.by_stream(selection, now), self._refused.count(selection, now))
+
+    def survey(self, is_stuck: Callable[[str], bool], now: float) -> Survey:
+        """How the viewers are. `is_stuck` says whether the stream of a playlist is."""
+        viewers = self._viewers
+        weights = dict[tuple[str, str, State], float]()
+        self._sessions = {
+            name: session for name, session in self._sessions.items() if viewers.is_active(name, now)
+        }
+        self._goodputs = {
+            name: goodput
+            for name, goodput in self._goodputs.items()
+            if now < goodput.requested_at + _SILENCE_MAX_S and not hash(name) & self._mask
+        }
+        playing = dict[str, State]()
+        for name, session in self._sessions.items():
+            state = self._state(session, now, is_stream_stuck=is_stuck(session.playlist))
+            if state in (State.WELL, State.RECOVERED, State.LATE) and name in self._goodputs:
+                playing[name] = state
+            key = (*session.place, state)
+            weights[key] = weights.get(key, 0.0) + viewers.weight(name, now)
+        if len(self._sessions) < SESSIONS_MAX // 4:
+            self._mask >>= 1
+        scale = viewers.count(now) / sum(weights.values()) if weights else 0.0
+        counts = {key: scale * weight for key, weight in weights.items()}
+        crowds = [
+            (NetworkPath((zone, isp), ""), PathStats(count))
+            for (zone, isp, _), count in counts.items()
+            if zone
+        ]
+        paths = sum_paths((*crowds, *self._samples(playing, now)))
+        return Survey(counts, self._refused.by_reason(now), self._refused.overflowed, paths)
+
+    def _samples(self, viewers: Mapping[str, State], now: float) -> Iterator[tuple[NetworkPath, PathStats]]:
+        """For each address, the first of these viewers that can be measured."""
+        share = self._viewers.share
+        networks = set[str]()
+        for viewer, state in viewers.items():
+            goodput = self._goodputs[viewer]
+            if (kbps := goodput.measure(now)) is None or goodput.network in networks:
+                continue
+            networks.add(goodput.network)
+            is_slow = share >= _STICKY_SHARE and goodput.is_slow(kbps)
+            sample = PathStats.of_address(kbps / share, has_stalled=state is not State.WELL, is_slow=is_slow)
+            yield NetworkPath(self._sessions[viewer].place, ""), sample
+
+    def _begin(self, viewer: str, request: Finished, now: float) -> SessionHealth | None:
+        if not self._viewers.is_active(viewer, now):
+            return None
+        place = self._locator.place_of_address(request.address)
+        self._sessions[viewer] = SessionHealth((place.zone, place.isp))
+        if place.zone and viewer not in self._goodputs:
+            self._goodputs[viewer] = Goodput(client_network(request.address), now)
+        if len(self._sessions) > SESSIONS_MAX:
+            mask = self._mask = 2 * self._mask + 1
+            self._sessions = {
+                name: session for name, session in self._sessions.items() if not hash(name) & mask
+            }
+        return self._sessions.get(viewer)
+
+    def _segment(self, target: str, sent_at: float | None = None) -> Segment | None:
+        """What live playlists say of a segment; None if nothing. The number of one that was sent is noted."""
+        pattern, number, folder = _names_of(target)
+        durations = self._durations()
+        if 0 < (duration_s := duration_of(pattern, durations)) < ENDED:
+            return Segment(
+                pattern, duration_s, number, 1 if sent_at is None else self._step(pattern, number, sent_at)
+            )
+        return Segment(folder, duration_s) if 0 < (duration_s := durations.get(folder, 0)) < ENDED else None
+
+    def _step(self, track: str, number: int, now: float) -> int:
+        """Note a number of a track. Return the smallest difference that was seen between two."""
+        if (seen := self._numbers.get(track)) is None:
+            self._numbers.put(track, seen := _Numbers(number, 0, now))
+        if distance := abs(number - seen.newest):
+            seen.step = min(seen.step or distance, distance)
+            if number > seen.newest or distance > _BEHIND_MAX * seen.step:
+                seen.newest = number
+                seen.advanced_at = now
+                self._numbers.move_to_end(track)
+        return seen.step or 1
+
+    def _state(self, session: SessionHealth, now: float, *, is_stream_stuck: bool) -> State:
+        duration_s = duration_of(session.track, self._durations())
+        if duration_s == ENDED:
+            return State.ENDED
+        # A player that starts again fills its buffer with segments that it has played.
+        seen = self._numbers.get(session.track) if is_stream_stuck else None
+        if seen and now > seen.advanced_at + BUFFER_SEGMENTS * duration_s:
+            return State.STUCK
+        return session.state(now, is_stream_stuck=is_stream_stuck)
+
+
+def add_surveys(surveys: list[Survey]) -> Survey:
+    """The sums of several processes."""
+    viewers = dict[tuple[str, str, State], float]()
+    refused = Counter[str]()
+    for survey in surveys:
+        refused.update(survey.refused)
+        for key, count in survey.viewers.items():
+            viewers[key] = viewers.get(key, 0.0) + count
+    paths = sum_paths(item for survey in surveys for item in survey.paths.items())
+    return Survey(viewers, refused, sum(survey.overflowed for survey in surveys), paths)
+
+
+@lru_cache(maxsize=4096)
+def _names_of(target: str) -> tuple[str, int, str]:
+    """Pattern, number and folder of a segment."""
+    return *split_number(target), folder_of(target)

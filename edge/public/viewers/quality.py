@@ -1,0 +1,179 @@
+"""Playback quality on one node: evaluates the players' CMCD data, shares it with the cluster, applies agreed caps.
+
+At most `SAMPLES_PER_S` requests per second are evaluated, so the cost does not grow with traffic.
+"""
+
+import asyncio
+import time
+from collections.abc import Callable
+from typing import Any, NamedTuple
+
+from msgspec.structs import replace
+
+from edge.config import QualityConfig
+from edge.decide.routing import Place as RoutingPlace
+from edge.decide.routing.reroutes import Reroutes, moved_places
+from edge.decide.viewers.quality import BitrateCaps, CapPolicy, Place, PlaceStats
+from edge.gossip import GossipNode
+from edge.http.cmcd import FIELDS, Cmcd, parse
+from edge.http.request import Request
+from edge.model import GossipEvent
+from edge.public.viewers.geo import Locator
+from edge.state.networks import client_network
+from edge.state.viewers.player_reports import ReportLimiter
+from edge.state.viewers.quality import QualityMeter, Sample
+
+UPDATE_EVERY_S = 1.0
+SAMPLES_PER_S = 200
+# CMCD object types that say something about video; "": not given.
+_MEDIA = frozenset(("v", "av", "m", "i", ""))
+
+
+class ViewerPlace(NamedTuple):
+    """Where a viewer is, as far as playback quality is compared."""
+
+    zone: str = ""
+    isp: str = ""
+
+
+class Sampler:
+    """Selects every n-th item, so that about `per_s` are selected per second; n follows the rate of the last second.
+
+    A token bucket would select the first items after each pause, and so miss the bursts of players that rebuffer.
+    """
+
+    def __init__(self, per_s: int) -> None:
+        self.per_s = per_s
+        self._second = 0
+        self._count = 0  # in this second
+        self.stride = 1
+
+    def selects_next(self, now: float) -> bool:
+        """Whether the next item is selected."""
+        if (second := int(now)) != self._second:
+            self.stride = max(1, -(-self._count // self.per_s))
+            self._second = second
+            self._count = 0
+        self._count += 1
+        return self._count % self.stride == 0
+
+
+class QualityMonitor:
+    """Measures playback quality, and caps the bitrate of places where players rebuffer.
+
+    Args:
+        config: thresholds and bitrates.
+
+    Raises:
+        ConfigError: the settings contradict each other.
+    """
+
+    def __init__(
+        self,
+        config: QualityConfig,
+        *,
+        node: GossipNode,
+        locator: Locator,
+        own_place: ViewerPlace,
+        on_event: Callable[[GossipEvent], None],  # called for each change of a cap
+        reroutes: Reroutes,
+        share: Callable[[], float] = lambda: 1.0,  # see `Viewers.share`
+    ) -> None:
+        self._share = share
+        self._reroutes = reroutes
+        self._node = node
+        self._locator = locator
+        self._own_place = own_place
+        self._on_event = on_event
+        self._config = config
+        policy = CapPolicy(
+            ladder_kbps=config.ladder_kbps,
+            stalls_high=config.stalls_high,
+            stalls_low=config.stalls_low,
+            hold_s=config.hold_s,
+        )
+        self.caps = BitrateCaps(policy)
+        self.meter = QualityMeter(config.sessions_min)
+        self.limiter = ReportLimiter()
+        self._sampler = Sampler(SAMPLES_PER_S)
+        self.zone_kbps: int | None = None  # the cap for this node's zone
+        self.has_caps = False  # whether any place has one
+        self.changes = 0  # of caps
+
+    def place(self, request: Request) -> ViewerPlace:
+        """Zone and ISP of a viewer; those of this node if they are unknown."""
+        return self._with_defaults(self._locator.place(request))
+
+    def on_request(self, request: Request) -> None:
+        """Evaluate the CMCD data of a request that this process has answered, if it has any."""
+        headers = request.headers
+        if (request.cmcd or "CMCD-Session" in headers) and self._is_sampled():
+            data = parse(request.cmcd, [headers.get(name, "") for name in FIELDS])
+            if sample := sample_of(data, request.address):
+                self.add(self._locator.place(request), sample)
+
+    def add(self, place: RoutingPlace, sample: Sample) -> None:
+        """Evaluate a sample of a viewer at a place."""
+        now = time.monotonic()
+        if self.limiter.accepts(
+            sample.session or sample.address, sample.address, now, stalled=sample.stalled
+        ):
+            self.meter.add(*self._with_defaults(place), sample, now)
+
+    async def run(self) -> None:
+        """Update caps every `UPDATE_EVERY_S` until cancelled."""
+        while True:
+            self.update(time.monotonic())
+            await asyncio.sleep(UPDATE_EVERY_S)
+
+    def update(self, now: float) -> None:
+        """Send this node's measurements and proposed caps to the cluster, and apply the caps that nodes agree on."""
+        if not self._config.enabled:
+            return
+        caps = self.caps
+        elsewhere = round(1000 * (1 - self._share()))
+        own = tuple(replace(place, elsewhere=elsewhere) for place in self.meter.summary(now))
+        self._node.set_quality(caps.propose(own, self._node.view(), now, moved_places(self._reroutes)), now)
+        for place, kbps, reason in caps.apply_agreed(self._node.view(), now):
+            self.changes += 1
+            where = f"zone {place[0] or '-'}" + (f", isp {place[1]}" if place[1] else "")
+            change = "bitrate cap removed" if kbps is None else f"bitrate capped at {kbps} kbit/s"
+            text = f"{where}: {change}: {reason}"
+            self._on_event(GossipEvent("quality", self._node.member.name, text, now))
+        self.zone_kbps = caps.cap(self._own_place.zone, "")
+        self.has_caps = any(cap.kbps for cap in caps.agreed.values())
+
+    def status(self) -> dict[str, Any]:
+        """Quality and caps of all places."""
+        places = [self._place_status(place, seen) for place, seen in self.caps.stats.items()]
+        return {"self": self._node.member.name, "places": places, "samples": self.meter.samples}
+
+    def _place_status(self, place: Place, seen: PlaceStats) -> dict[str, Any]:
+        agreed = self.caps.agreed.get(place)
+        standing = self.caps.proposals.get(place)
+        return {
+            "zone": place[0],
+            "isp": place[1],
+            "sessions": seen.sessions,
+            "kbps": round(seen.kbps),
+            "reach_kbps": round(seen.reach_kbps),
+            "stalls": round(seen.stalls, 4),
+            "cap_kbps": agreed.kbps if agreed else None,
+            "votes": agreed.votes if agreed else 0,
+            "nodes": agreed.nodes if agreed else 0,
+            "proposed_kbps": (standing.cap_kbps or None) if standing else None,
+            "reason": standing.reason if standing else "",
+        }
+
+    def _is_sampled(self) -> bool:
+        return self._config.enabled and self._sampler.selects_next(time.monotonic())
+
+    def _with_defaults(self, place: RoutingPlace) -> ViewerPlace:
+        return ViewerPlace(place.zone or self._own_place.zone, place.isp or self._own_place.isp)
+
+
+def sample_of(cmcd: Cmcd, address: str) -> Sample | None:
+    """What the CMCD data of a request say about video; None if they say nothing."""
+    if cmcd.ot not in _MEDIA or not (cmcd.br or cmcd.mtp or cmcd.bs or cmcd.sid):
+        return None
+    return Sample(cmcd.sid, cmcd.br, cmcd.mtp, cmcd.bs, client_network(address))

@@ -1,0 +1,179 @@
+"""Revoked tokens and subscribers, by their ids.
+
+The purge streams carry each order, but keep only the latest ones. This table keeps all that still count. The order with
+the highest rank wins, so orders and whole tables of other nodes may be merged in any sequence, and repeatedly.
+"""
+
+import hashlib
+import math
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Annotated, NamedTuple
+
+from msgspec import Meta, Struct
+
+from edge.model import REVOCATION, PurgeRecord, Version
+from edge.state.orders.events import TICK_BITS
+
+ID_PATTERN = "[0-9a-f]{16}"
+REVOCATIONS_MAX = 250_000  # no node accepts more orders; from other nodes it takes twice as many
+REVOKED_FOR_MAX_S = 366 * 86_400  # if an order names a time
+NO_END = 32_503_680_000  # as `until_s`: the year 3000
+UNDO_KEPT_S = 30 * 86_400  # an order that ends a revocation is kept for the nodes that are away
+_IDS_PER_RECORD = 400
+_MERGED_AT_ONCE = 1000
+_KEY = re.compile(f"{REVOCATION}{ID_PATTERN}(?: {ID_PATTERN})*")
+_UNTIL = re.compile("[0-9]{1,12}")
+
+Id = Annotated[str, Meta(pattern=rf"^{ID_PATTERN}\Z")]
+
+
+class Holder(NamedTuple):
+    """The ids by which a token can be revoked. They are hashes, so logs may have them."""
+
+    token_id: str = ""
+    subscriber_id: str = ""  # empty: the token names no subscriber
+
+
+def token_id(token: str) -> str:
+    """The id of a JWT. It leaves out the signature, of which a viewer could make several valid ones."""
+    return _hash(token.rpartition(".")[0])
+
+
+def subscriber_id(name: str) -> str:
+    """The id of the claim `sub`."""
+    return _hash(f"sub:{name}")
+
+
+def holder_of(unique: bytes, subscriber: str) -> Holder:
+    """The ids of a token that is no JWT. `unique` is a part of it that no viewer can change."""
+    return Holder(_hash(unique.hex()), subscriber and subscriber_id(subscriber))
+
+
+def _hash(text: str) -> str:
+    return hashlib.sha256(text.encode(errors="replace")).hexdigest()[:16]
+
+
+class Revocation(Struct, frozen=True, array_like=True, gc=False):
+    """The latest order about an id. Times are seconds since 1970."""
+
+    rank: Version  # of its record
+    until_s: Version  # 0: the order has undone earlier ones
+    keep_s: Version  # until then, a node that was away may come with an earlier order that has not ended
+
+
+def _combine(first: Revocation, second: Revocation) -> Revocation:
+    """The later of two orders about an id. It is kept for as long as either has to be.
+
+    An order without an end would hold the entry for ever. Once it is replaced, it counts for `UNDO_KEPT_S`.
+    """
+    rank, until_s = max((first.rank, first.until_s), (second.rank, second.until_s))
+    endless_s = NO_END if until_s >= NO_END else rank // 1000 + UNDO_KEPT_S  # a rank is about a time in ms
+    keep_s = max(one.keep_s if one.keep_s < NO_END else endless_s for one in (first, second))
+    return Revocation(rank, until_s, keep_s)
+
+
+def record_keys(ids: Sequence[str]) -> Iterator[str]:
+    """The keys of the records for an order. Their body is `Revocation.until_s`."""
+    for first in range(0, len(ids), _IDS_PER_RECORD):
+        yield REVOCATION + " ".join(ids[first : first + _IDS_PER_RECORD])
+
+
+def ids_in(record: PurgeRecord) -> list[str]:
+    """The ids in a record; none if it is malformed."""
+    is_valid = _KEY.fullmatch(record.key) and _UNTIL.fullmatch(record.body)
+    return record.key.removeprefix(REVOCATION).split(" ") if is_valid else []
+
+
+class Revocations:
+    """The table. An id is `in` it while it is revoked; only `expire` lets time pass."""
+
+    def __init__(self) -> None:
+        self.entries: dict[str, Revocation] = {}
+        self.revoked = 0  # number of ids that are revoked now
+        self.digest = 0  # equal on nodes with the same orders
+        self.version = 0  # counts changes
+        self.dropped = 0  # entries that did not fit
+        self.on_gap: Callable[[], None] = lambda: None  # the streams have lost records, which may be orders
+        self._subscribers: list[Callable[[str], None]] = []
+        self._now_s = 0.0
+        self._due_s = math.inf  # nothing ends earlier
+
+    def __contains__(self, ident: object) -> bool:
+        entry = self.entries.get(ident)  # type: ignore[call-overload]
+        return entry is not None and entry.until_s > self._now_s
+
+    def subscribe(self, subscriber: Callable[[str], None]) -> None:
+        """Call `subscriber` with each id whose entry has changed or ended."""
+        self._subscribers.append(subscriber)
+
+    def apply(self, record: PurgeRecord) -> int:
+        """Merge the order in a record, if it has one; return the number of its ids."""
+        if record.is_gap:
+            self.on_gap()
+        if ids := ids_in(record):
+            until_s = int(record.body)
+            ordered_s = (record.at >> TICK_BITS) // 1000
+            order = Revocation(record.rank, until_s, until_s or ordered_s + UNDO_KEPT_S)
+            for ident in ids:
+                self.merge(ident, order)
+        return len(ids)
+
+    def merge_all(self, table: Mapping[str, Revocation], now_s: float) -> Iterator[None]:
+        """Merge another table. It yields now and then, so that the caller can let other work run."""
+        for number, (ident, order) in enumerate(table.items(), 1):
+            if order.keep_s > now_s:
+                self.merge(ident, order)
+            if not number % _MERGED_AT_ONCE:
+                yield
+
+    def merge(self, ident: str, order: Revocation) -> None:
+        """Add an order, unless a later one is known."""
+        if (known := self.entries.get(ident)) is not None:
+            if (order := _combine(known, order)) == known:
+                return
+            self._remove(ident)
+        elif len(self.entries) >= 2 * REVOCATIONS_MAX:
+            self.dropped += 1
+            return
+        self.entries[ident] = order
+        self.revoked += order.until_s > self._now_s
+        self.digest ^= _digest_of(ident, order)
+        self._due_s = min(self._due_s, self._next_end_s(order))
+        self._on_change(ident)
+
+    def expire(self, now_s: float) -> None:
+        """End the revocations whose time is over. If there are any, it looks at all entries."""
+        if self._now_s <= now_s < self._due_s:
+            self._now_s = now_s
+            return
+        before_s, self._now_s = self._now_s, now_s
+        changed = [
+            ident
+            for ident, revocation in self.entries.items()
+            if revocation.keep_s <= now_s or (revocation.until_s > now_s) != (revocation.until_s > before_s)
+        ]
+        for ident in changed:
+            if self.entries[ident].keep_s <= now_s:
+                self._remove(ident)
+            self._on_change(ident)
+        self.revoked = sum([revocation.until_s > now_s for revocation in self.entries.values()])
+        self._due_s = min(map(self._next_end_s, self.entries.values()), default=math.inf)
+
+    def _next_end_s(self, order: Revocation) -> int:
+        return order.until_s if order.until_s > self._now_s else order.keep_s
+
+    def _remove(self, ident: str) -> None:
+        order = self.entries.pop(ident)
+        self.revoked -= order.until_s > self._now_s
+        self.digest ^= _digest_of(ident, order)
+
+    def _on_change(self, ident: str) -> None:
+        self.version += 1
+        for subscriber in self._subscribers:
+            subscriber(ident)
+
+
+def _digest_of(ident: str, order: Revocation) -> int:
+    text = f"{ident} {order.rank} {order.until_s}"
+    return int.from_bytes(hashlib.blake2b(text.encode(), digest_size=8).digest(), "big")

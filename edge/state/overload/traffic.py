@@ -1,0 +1,275 @@
+"""Traffic of this node: viewers, request rates and the most requested segments."""
+
+import heapq
+import math
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from itertools import islice
+
+from edge.model import PATH_MAX_BYTES, TOP_SEGMENTS, Demand, HotSegment, Load, TopSegments
+from edge.state.bounded import BoundedDict
+from edge.state.decaying_sum import RATE_TAU_S, DecayingSum
+from edge.state.viewers.active import Sampling, Viewers, ViewerSample
+from edge.state.viewers.players import UNKNOWN_OBJECT, StreamObject
+from edge.state.viewers.sent_bytes import SentBytes
+from edge.state.viewers.token_use import TokenUse
+
+SEGMENTS_MAX = 1024
+_LAG_STEPS_MS = (0, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000)
+CLIENTS_MIN = 3  # a URL that fewer clients use may have the token or the session of one viewer
+MIN_RATE = 0.05  # segments with less than one request in 20 s are not reported
+# Time passes so much more slowly for the rates of sessions, which are rarer than requests.
+_START_UNIT_S = 10.0
+STARTS_END_S = 10.0  # after its last new session, a stream is no longer reported, and so not prefetched
+
+
+class HotSegments:
+    """The most requested paths, in bounded memory.
+
+    This is Space-Saving (Metwally et al. 2005), in batches: when the table reaches twice `capacity`, the half with
+    the lower rates is removed, and a path that is added later starts with the highest rate that was removed. So no
+    rate is ever too low, and none is too high by more than the sum of all rates over `capacity` + 1: at each removal
+    that many paths had at least the new start value, from requests since the removal before. The bound also holds for
+    decaying sums, because all of them decay alike. For the same reason, only a request can move a path to the top.
+
+    A path with a query gets there only once `CLIENTS_MIN` clients have requested it; with `needs_clients`, any path.
+    """
+
+    def __init__(self, capacity: int = SEGMENTS_MAX, *, needs_clients: bool = False) -> None:
+        self._capacity = capacity
+        self._needs_clients = needs_clients
+        self._sums: dict[str, DecayingSum] = {}
+        self._floor = DecayingSum()
+        self._few_clients: dict[str, set[str]] = {}  # of the paths that need more
+        self._candidates: dict[str, None] = {}  # the last top paths, and those requested since
+
+    def add(self, path: str, now: float, count: int = 1, clients: Iterable[str] = ()) -> None:
+        """Count requests for `path`; `clients` are the different ones that sent them."""
+        if (requests := self._sums.get(path)) is None:
+            if len(self._sums) >= 2 * self._capacity:
+                self._shrink(now)
+            requests = self._sums[path] = DecayingSum()
+            requests.add(self._floor.rate(now) * RATE_TAU_S, now)
+            if self._needs_clients or "?" in path:
+                self._few_clients[path] = set()
+        requests.add(float(count), now)
+        self._candidates[path] = None
+        if (known := self._few_clients.get(path)) is not None:
+            known.update(islice(clients, CLIENTS_MIN))
+            if len(known) >= CLIENTS_MIN:
+                del self._few_clients[path]
+
+    def top(self, now: float, since: float = -math.inf) -> TopSegments:
+        """Return the paths with the highest rates, rounded to one decimal. Equal rates are in order of path.
+
+        Paths whose last request was before the time `since` are left out.
+        """
+        rates = [
+            (-self._sums[path].rate(now), path)
+            for path in self._candidates
+            if path not in self._few_clients and self._sums[path].added_at >= since
+        ]
+        highest = heapq.nsmallest(TOP_SEGMENTS, rates)
+        self._candidates = dict.fromkeys(path for _, path in highest)
+        rounded = sorted((round(rate, 1), path) for rate, path in highest)
+        return tuple(HotSegment(path, -rate) for rate, path in rounded if -rate >= MIN_RATE)
+
+    def __contains__(self, path: str) -> bool:
+        return path in self._sums
+
+    def __len__(self) -> int:
+        return len(self._sums)
+
+    def _shrink(self, now: float) -> None:
+        by_rate = sorted(self._sums.items(), key=lambda item: (-item[1].rate(now), item[0]))
+        self._sums = dict(by_rate[: self._capacity])
+        self._few_clients = {path: known for path, known in self._few_clients.items() if path in self._sums}
+        self._candidates = dict.fromkeys(self._sums)
+        self._floor = by_rate[self._capacity][1]
+
+
+@dataclass(frozen=True, slots=True)
+class Vitals:
+    """The part of a load report that does not come from counting requests: limits and condition of the process."""
+
+    capacity: int  # viewers
+    lag_s: float  # event-loop lag
+    fill_failures: float  # share of recent fills that failed, 0 to 1
+    draining: bool
+    level: int = 0  # of degradation, 0 to 4
+
+
+def health(vitals: Vitals) -> int:
+    """Return the health of the process, 0 to 100.
+
+    It falls from 100 at 50 ms of event-loop lag to 0 at 1 s, and by up to half if fills fail. A draining node has 0.
+    """
+    if vitals.draining:
+        return 0
+    lag = min(1.0, max(0.0, (vitals.lag_s - 0.05) / 0.95))
+    return round(100 * (1 - lag) * (1 - 0.5 * vitals.fill_failures))
+
+
+@dataclass(slots=True)
+class Batch:
+    """Requests that nginx answered, counted together."""
+
+    requests: int = 0
+    size_bytes: int = 0
+    segments: dict[str, int] = field(default_factory=dict)  # requests by path
+    clients: dict[str, set[str]] = field(default_factory=dict)  # by path with a query
+    sent_bytes: dict[str, int] = field(default_factory=dict)  # to viewers, by stream
+
+
+class Traffic:
+    """Counts the requests of the public port, and creates load reports and the list of top segments."""
+
+    def __init__(self) -> None:
+        self.viewers = Viewers()
+        self._guests = Viewers()  # get only their playlists here, and count where they get their media
+        self._counted_by: dict[int, int] = {}  # viewers that other processes count, by their numbers
+        self._requests = DecayingSum()
+        self._bits = DecayingSum()
+        self._segments = HotSegments()
+        self._rewinds = HotSegments()
+        self._starts = HotSegments(needs_clients=True)
+        self.is_rewind: Callable[[str], bool] = lambda _: False  # see `LiveStreams.is_rewind`
+        self._known_rewinds = BoundedDict[str, bool](SEGMENTS_MAX)  # its answers since the last `demand`
+        self.sent = SentBytes()
+        self.requests_total = 0
+        self.bytes_total = 0
+        self.tokens = TokenUse()  # of the requests that this process answers to viewers
+
+    def record(
+        self,
+        viewer: str,
+        segment: str | None,
+        size_bytes: int,
+        now: float,
+        address: str = "",
+        *,
+        client: str = "",
+        is_guest: bool = False,
+        sent: StreamObject = UNKNOWN_OBJECT,
+        is_copy: bool = False,
+    ) -> None:
+        """Count one answered request.
+
+        Args:
+            viewer: name of the viewer.
+            segment: path of the object if it is a media segment.
+            size_bytes: of the response, without what `add_bytes` counts.
+            now: the time.
+            address: of the viewer, if it is known.
+            client: its address and User-Agent; needed if the segment has a query.
+            is_guest: whether the viewer gets its media from another node.
+            sent: the object.
+            is_copy: see `Viewers.record`.
+        """
+        viewers = self._guests if is_guest else self.viewers
+        viewers.record(viewer, now, address, size_bytes, sent, is_copy=is_copy)
+        self._requests.add(1, now)
+        self._bits.add(8 * size_bytes, now)
+        self.requests_total += 1
+        self.bytes_total += size_bytes
+        if segment is not None:
+            self._add_segment(segment, now, 1, (client,))
+
+    def record_batch(self, batch: Batch, now: float) -> None:
+        """Count all requests of a batch, but not their viewers."""
+        self._requests.add(batch.requests, now)
+        self._bits.add(8 * batch.size_bytes, now)
+        self.requests_total += batch.requests
+        self.bytes_total += batch.size_bytes
+        self.sent.add_all(batch.sent_bytes)
+        for segment, count in batch.segments.items():
+            self._add_segment(segment, now, count, batch.clients.get(segment, ()))
+
+    def record_starts(self, stream: str, now: float, count: int, client: str) -> None:
+        """Count new sessions, by the target of their multivariant playlist or MPD."""
+        if len(stream.encode()) <= PATH_MAX_BYTES:
+            self._starts.add(stream, now / _START_UNIT_S, count, (client,))
+
+    def set_viewers(self, process: int, count: int, arrived: Iterable[str] = ()) -> None:
+        """Set how many viewers another process counts. Those who have `arrived` there count here no longer."""
+        self._counted_by[process] = count
+        for viewer in arrived:
+            self.viewers.remove(viewer)
+
+    def add_bytes(self, size_bytes: int, now: float, address: str = "") -> None:
+        """Count bytes that `record` does not: sent to another node, or a part of a body that is still streaming.
+
+        Args:
+            size_bytes: how many.
+            now: the time.
+            address: of the viewer who received them; empty for a node.
+        """
+        if address:
+            self.viewers.add_bytes(address, size_bytes, now)
+        self._bits.add(8 * size_bytes, now)
+        self.bytes_total += size_bytes
+
+    def load(self, vitals: Vitals, now: float) -> Load:
+        """Return the load report. Its numbers are rounded, so that noise causes no gossip."""
+        return Load(
+            streams=self.viewer_count(now),
+            kbps=round_to_two_digits(self._bits.rate(now) / 1000),
+            rps=round_to_two_digits(self._requests.rate(now)),
+            capacity=vitals.capacity,
+            health=health(vitals),
+            lag_ms=_round_lag(vitals.lag_s * 1000),
+            level=vitals.level,
+        )
+
+    def is_watching(self, viewer: str, now: float) -> bool:
+        """Whether a viewer is active, as far as this process counts it."""
+        return self.viewers.is_active(viewer, now) or self._guests.is_active(viewer, now)
+
+    def add_viewer(self, viewer: str, address: str, now: float) -> None:
+        """Count an admitted viewer at once, because its first request may be recorded later."""
+        self.viewers.record(viewer, now, address)
+
+    def viewer_count(self, now: float) -> int:
+        """Return the number of active viewers."""
+        self._guests.count(now)  # forgets those who have left
+        return self.viewers.count(now) + sum(self._counted_by.values())
+
+    def sample_viewers(self, sampling: Sampling, now: float) -> ViewerSample:
+        """`Viewers.sample` of the viewers that this process counts."""
+        return self.viewers.sample(sampling, now)
+
+    def was_requested(self, path: str) -> bool:
+        """Whether viewers requested a segment lately."""
+        return path in self._segments
+
+    def top(self, now: float) -> TopSegments:
+        """Return the most requested segments."""
+        return self._segments.top(now)
+
+    def demand(self, now: float) -> Demand:
+        """Return where viewers begin to play."""
+        self._known_rewinds.clear()
+        starts = self._starts.top(now / _START_UNIT_S, since=(now - STARTS_END_S) / _START_UNIT_S)
+        streams = tuple(HotSegment(hot.path, round(hot.rate / _START_UNIT_S, 2)) for hot in starts)
+        return Demand(streams, self._rewinds.top(now))
+
+    def _add_segment(self, segment: str, now: float, count: int, clients: Iterable[str]) -> None:
+        if len(segment.encode()) > PATH_MAX_BYTES:
+            return
+        self._segments.add(segment, now, count, clients)
+        if (is_rewind := self._known_rewinds.get(segment)) is None:
+            is_rewind = self.is_rewind(segment)
+            self._known_rewinds.put(segment, is_rewind)
+        if is_rewind:
+            self._rewinds.add(segment, now, count, clients)
+
+
+def round_to_two_digits(value: float) -> int:
+    """Round to two significant digits; below 100 to a whole number."""
+    step: int = 10 ** max(0, len(str(int(value))) - 2)
+    return step * round(value / step)
+
+
+def _round_lag(lag_ms: float) -> int:
+    """Round down to a step of `_LAG_STEPS_MS`."""
+    return max(step for step in _LAG_STEPS_MS if step <= lag_ms)

@@ -1,0 +1,260 @@
+"""The viewers of this node: who sent a request lately, and how many of them count.
+
+Players name their sessions themselves (CMCD), so one client can invent any number. Of the viewers at one address, at
+most `UNPROVEN_MAX` count whatever they receive. The others count as far as the address receives enough data for them,
+as the viewers behind a carrier's NAT or a load balancer do. An IPv6 network of 64 bits is one address. Players without
+a session share the name of their client, and `edge.state.viewers.players` counts them.
+
+A proxy may spread a viewer's requests over several nodes. Each of them then counts only a share of its viewers, which
+follows from samples that the nodes compare (`edge.decide.routing.zone_address.own_share`).
+"""
+
+import heapq
+import math
+from collections import Counter, OrderedDict
+from operator import attrgetter
+from typing import NamedTuple
+
+from msgspec import Struct
+
+from edge.state.decaying_sum import DecayingSum
+from edge.state.networks import client_network
+from edge.state.viewers.counts import Client, Count, Selection, checksum_of, hash_of
+from edge.state.viewers.players import UNKNOWN_OBJECT, SegmentCopies, StreamObject, Track
+from edge.state.viewers.usage import OTHER
+
+# A live player sends a request per segment, so it has missed about three when it no longer counts.
+VIEWER_TTL_S = 10.0
+LEFT_AFTER_S = 8.0  # of silence, if the player's segments are clearly shorter
+_SHORT_SEGMENT_S = 6.5
+VIEWERS_MAX = 1 << 20  # each takes 300 bytes, or 2 kB if it plays without a session
+UNPROVEN_MAX = 16
+VIEWER_MIN_KBPS = 100  # less than the lowest bitrate of usual video
+_RADIO_FACTOR = 8  # the bytes of a variant with a lower bitrate count at most so often
+PER_ADDRESS_MAX = 4096  # viewers kept of an address that receives too little data for them
+SAMPLE_SIZE = 1024
+_UPDATE_EVERY_S = 0.25
+_KBIT_PER_BYTE = 0.008
+
+# The `SAMPLE_SIZE` lowest hashes of the viewers' names, so that all nodes select the same viewers. Each has the share
+# of its address's viewers that count.
+ViewerSample = dict[int, float]
+
+
+class Sampling(NamedTuple):
+    """What a process that counts viewers gets when it is asked for a sample."""
+
+    share: float  # for how much each viewer counts at this node
+    secret: int  # see `Selection`
+
+
+class _Viewer(Struct, gc=False):
+    checksum: int
+    address: str
+    requested_at: float = -math.inf
+    stream: str = OTHER
+    every_s: float = math.inf  # see `StreamObject`
+    has_played: bool = False
+    copies: SegmentCopies | None = None
+    by_stream: dict[str, int] | None = None  # its players, if there are several
+    players: int = 0
+
+
+class Viewers:
+    """Distinct viewers of the last `VIEWER_TTL_S`, at most `VIEWERS_MAX`."""
+
+    def __init__(self) -> None:
+        self._viewers = OrderedDict[str, _Viewer]()  # by name, in the order of their latest requests
+        self._players = 0
+        self._sizes: dict[str, int] = {}  # number of viewers, by address
+        # Received kbit, by address with more than `UNPROVEN_MAX` viewers
+        self._crowds: dict[str, DecayingSum] = {}
+        self._uncounted = 0  # viewers of crowds that receive too little data
+        self._updated_at = -math.inf
+        self.overflowed = 0
+        self._share = 1.0
+
+    @property
+    def share(self) -> float:
+        """Of a viewer's requests, the share that this node gets."""
+        return self._share
+
+    def record(
+        self,
+        name: str,
+        now: float,
+        address: str = "",
+        size_bytes: int = 0,
+        sent: StreamObject = UNKNOWN_OBJECT,
+        *,
+        is_copy: bool = False,
+    ) -> bool:
+        """Note a request; return whether its viewer is new.
+
+        Args:
+            name: of the viewer.
+            now: the time.
+            address: of the viewer; empty if it is not known, and then not limited.
+            size_bytes: of the response, without what `add_bytes` counts.
+            sent: the object.
+            is_copy: whether all of it was sent, to a viewer whose name other players may have too.
+        """
+        known = self._viewers.get(name)
+        viewer = known or self._add(name, client_network(address), now)
+        if viewer is None:
+            self.overflowed += 1
+            return False
+        idle_s = now - viewer.requested_at
+        viewer.requested_at = now
+        self._viewers.move_to_end(name)
+        track = sent.track
+        viewer.stream = track.stream or viewer.stream
+        viewer.every_s = sent.every_s or viewer.every_s
+        if track.segment_s:
+            viewer.has_played = True
+            # Copies take memory and time, so they are kept only once a client requests as often as a player.
+            if is_copy and (viewer.copies or idle_s < 2 * track.segment_s):
+                viewer.copies = viewer.copies or SegmentCopies()
+                viewer.copies.add(sent, now)
+        if viewer.copies and (players := viewer.copies.recount(now)) is not None:
+            viewer.by_stream = players
+            self._set_players(viewer, sum(players.values()) or 1)
+        if self._crowds and (received := self._crowds.get(viewer.address)):
+            received.add(_proving_kbit(size_bytes, track), now)
+        return known is None
+
+    def add_bytes(self, address: str, size_bytes: int, now: float) -> None:
+        """Count bytes that an address received."""
+        if self._crowds and (received := self._crowds.get(client_network(address))):
+            received.add(_KBIT_PER_BYTE * size_bytes, now)
+
+    def remove(self, name: str) -> None:
+        """Forget a viewer, if it is known."""
+        if viewer := self._viewers.pop(name, None):
+            self._set_players(viewer, 0)
+
+    def is_active(self, name: str, now: float) -> bool:
+        """Whether a viewer sent a request in the last `VIEWER_TTL_S`."""
+        viewer = self._viewers.get(name)
+        return viewer is not None and viewer.requested_at > now - VIEWER_TTL_S
+
+    def has_played(self, name: str) -> bool:
+        """Whether a viewer is known, and has got a live segment."""
+        return name in self._viewers and self._viewers[name].has_played
+
+    def stream_of(self, name: str) -> str:
+        """The stream of a viewer's last request. If players share its name, it may belong to any of them."""
+        return viewer.stream if (viewer := self._viewers.get(name)) else OTHER
+
+    def count(self, now: float) -> int:
+        """Return the number of active viewers that count."""
+        while self._viewers and not self.is_active(oldest := next(iter(self._viewers)), now):
+            self.remove(oldest)
+        if self._crowds and now - self._updated_at >= _UPDATE_EVERY_S:
+            self._updated_at = now
+            excess = [self._sizes[address] - self._credible(address, now) for address in self._crowds]
+            self._uncounted = sum([count for count in excess if count > 0])
+        counted = self._players - self._uncounted
+        # Other nodes may have the same names, but they have sent other copies.
+        names = min(counted, len(self._viewers))
+        return max(1, round(names * self._share) + counted - names) if counted > 0 else 0
+
+    def sample(self, sampling: Sampling, now: float) -> ViewerSample:
+        """Count with a new share from now on, and return a sample of the active viewers."""
+        self._share = sampling.share
+        self.count(now)
+
+        def hashed(viewer: _Viewer) -> int:
+            return hash_of(viewer.checksum, sampling.secret)
+
+        lowest = heapq.nsmallest(SAMPLE_SIZE, self._viewers.values(), key=hashed)
+        return {hashed(viewer): self._credible_share(viewer.address, now) for viewer in lowest}
+
+    def by_stream(self, selection: Selection, now: float) -> Count:
+        """The active viewers, without regard to `share`."""
+        self.count(now)
+        count = Count(selection.watching_below)
+        shares = ((address, self._credible_share(address, now)) for address in self._crowds)
+        weights = {address: share for address, share in shares if share < 1}
+        viewers = dict.values(self._viewers)  # several times faster than in order
+        ordinary = Counter(map(attrgetter("stream"), viewers))
+        left_before = now - LEFT_AFTER_S
+        unusual = [
+            viewer
+            for viewer in viewers
+            if viewer.by_stream
+            or viewer.requested_at <= left_before
+            or (weights and viewer.address in weights)
+            or (count.below and hash_of(viewer.checksum, selection.secret) < count.below)
+        ]
+        alike = []
+        for viewer in unusual:
+            ordinary[viewer.stream] -= 1
+            weight = weights.get(viewer.address, 1.0)
+            idle_s = max(0.0, now - viewer.requested_at)
+            has_left = idle_s >= LEFT_AFTER_S and viewer.every_s <= _SHORT_SEGMENT_S
+            if (hashed := hash_of(viewer.checksum, selection.secret)) < count.below:
+                players = viewer.by_stream or {viewer.stream: 1}
+                copies = viewer.copies.by_track(viewer.requested_at) if viewer.copies else []
+                count.listed.append(Client(hashed, players, round(idle_s, 1), weight, has_left, copies))
+            elif viewer.by_stream:
+                count.add_unlisted(viewer.by_stream, weight, has_left=has_left)
+            else:
+                alike.append((viewer.stream, weight, has_left))
+        for (stream, weight, has_left), clients in Counter(alike).items():
+            count.add_unlisted({stream: 1}, weight * clients, has_left=has_left)
+        for stream, clients in (+ordinary).items():
+            count.add_unlisted({stream: 1}, clients)
+        return Count.merge([count])
+
+    def weight(self, name: str, now: float) -> float:
+        """For how many players the name of an active viewer counts."""
+        viewer = self._viewers[name]
+        return viewer.players * self._credible_share(viewer.address, now)
+
+    def _credible_share(self, address: str, now: float) -> float:
+        if address not in self._crowds:
+            return 1.0
+        return min(1.0, self._credible(address, now) / self._sizes[address])
+
+    def _credible(self, address: str, now: float) -> int:
+        """How many viewers of a crowd count. They receive only a share of their data here."""
+        return UNPROVEN_MAX + int(self._crowds[address].rate(now) / VIEWER_MIN_KBPS / self._share)
+
+    def _add(self, name: str, address: str, now: float) -> _Viewer | None:
+        """Add a viewer, unless its address has too many."""
+        size = self._sizes.get(address, 0)
+        if size >= PER_ADDRESS_MAX and size >= self._credible(address, now):
+            return None
+        if len(self._viewers) >= VIEWERS_MAX:
+            self.remove(next(iter(self._viewers)))
+            self.overflowed += 1
+        viewer = self._viewers[name] = _Viewer(checksum_of(name), address)
+        self._set_players(viewer, 1)
+        return viewer
+
+    def _set_players(self, viewer: _Viewer, players: int) -> None:
+        added = players - viewer.players
+        viewer.players = players
+        self._players += added
+        if not (address := viewer.address):
+            return
+        size = self._sizes[address] = self._sizes.get(address, 0) + added
+        if size > UNPROVEN_MAX:
+            self._crowds.setdefault(address, DecayingSum())
+            self._uncounted += max(0, min(added, size - UNPROVEN_MAX))  # until the next update
+        elif added < 0:
+            self._crowds.pop(address, None)
+            if not size:
+                del self._sizes[address]
+            if not self._crowds:
+                self._uncounted = 0
+
+
+def _proving_kbit(size_bytes: int, track: Track) -> float:
+    """For how much data a response counts. A radio stream has less than `VIEWER_MIN_KBPS`, and comes in bursts."""
+    kbit = _KBIT_PER_BYTE * size_bytes
+    enough_kbit = 2 * VIEWER_MIN_KBPS * track.segment_s
+    if kbit >= enough_kbit or (track.is_listed and not track.is_variant):
+        return kbit
+    return min(_RADIO_FACTOR * kbit, enough_kbit)

@@ -1,0 +1,119 @@
+"""The sums of the viewers' health, and viewers who vanish."""
+
+from dataclasses import replace
+
+import pytest
+
+from decide.views import node, view
+from edge.decide.overload.caps import Limit, capped_viewers
+from edge.decide.viewers.health import by_place, cluster_health
+from edge.decide.viewers.quality import FRESH_S, Cap
+from edge.decide.viewers.vanished import VANISHED_FOR_S, VanishedViewers
+from edge.model import PLACES_TOLD, CappedViewers, PlaceHealth, Status, ViewerHealth
+from edge.state.reports import Report
+from edge.state.viewers.session_health import State
+
+GONE, LEFT = Status.UNREACHABLE, Status.LEFT
+
+
+def vanished(*periods, is_troubled=False, may_lose=False):
+    """What node a finds in each second. A period has its seconds, and for each node its viewers or its status."""
+    finder, found = VanishedViewers(), []
+    for number, (seconds, *states) in enumerate(((30, 100, 100, 100), *periods)):
+        nodes = [
+            node(name, 100, status=one) if isinstance(one, Status) else node(name, one)
+            for name, one in zip("abc", states, strict=True)
+        ]
+        for _ in range(int(seconds)):
+            options = {"is_troubled": is_troubled and number > 0, "may_lose": may_lose}
+            found.append(finder.update(view(*nodes), len(found), **options))
+    return found[30:]
+
+
+def test_viewers_of_a_silent_node_vanish_until_they_appear_elsewhere():
+    found = vanished((10, 100, 100, GONE), (5, 130, 130, GONE), (5, 150, 148, GONE), (5, 90, 90, GONE))
+    assert found[::5] == [{}, {"c": 100}, {"c": 40}, {}, {}]
+
+
+def test_vanished_viewers_are_forgotten():
+    found = vanished((VANISHED_FOR_S + 10, 100, 100, GONE))
+    assert (found[int(VANISHED_FOR_S)], found[-1]) == ({"c": 100}, {})
+
+
+def test_two_lost_nodes_share_those_who_are_missing():
+    assert vanished((10, 200, GONE, GONE))[-1] == {"b": 50, "c": 50}
+
+
+@pytest.mark.parametrize(
+    "periods",
+    [
+        pytest.param([(3, 100, 100, Status.SUSPECT), (20, 100, 100, 100)], id="a false suspicion"),
+        pytest.param([(20, 80, 80, LEFT)], id="a node leaves while the audience shrinks"),
+        pytest.param([(10, 100, 150, 150), (20, 0, 150, 150)], id="viewers move, and count twice meanwhile"),
+        pytest.param([(1, one, one, one) for one in range(100, -1, -3)], id="all leave within 35 s"),
+    ],
+)
+def test_nobody_vanishes(periods):
+    assert not any(vanished(*periods))
+
+
+def test_viewers_who_fall_silent_at_once_have_vanished_unless_they_have_a_reason():
+    assert vanished((5, 4, 100, 100))[-1] == {"a": 96}
+    assert not any(vanished((5, 4, 100, 100), may_lose=True))
+
+
+def test_viewers_who_leave_one_by_one_during_trouble_have_given_up():
+    periods = [(1, one, 100, 100) for one in range(100, 39, -2)]
+    assert vanished(*periods, is_troubled=True)[-1] == {"a": 60}
+
+
+def test_small_and_further_places_count_in_the_zone_of_the_node():
+    viewers = {("delhi", f"isp-{number}", State.WELL): 100.0 + number for number in range(20)}
+    viewers |= {("", "", State.LATE): 10, ("goa", "tiny", State.STUCK): 2, ("goa", "jio", State.FAILED): 9}
+    places = by_place(viewers, ("pune", ""), vanished=7, viewers_min=5)
+    assert len(places) == PLACES_TOLD
+    assert (places[0].zone, places[0].troubled) == (
+        "pune",
+        {"late": 10, "stuck": 2, "failed": 0, "vanished": 7},
+    )
+    assert PlaceHealth("goa", "jio", 9, failed=9) in places
+    assert sum(one.viewers for one in places) == sum(viewers.values()) + 7
+
+
+def test_the_sums_include_old_nodes_and_leave_out_old_reports():
+    def reporting(name, at):
+        health = ViewerHealth((PlaceHealth("pune", "jio", 110, late=20, vanished=10),), {"full": 5}, ("/a",))
+        return replace(node(name, 100, zone=name), quality=Report(1, (), at, health=health))
+
+    nodes = (
+        reporting("a", FRESH_S),
+        reporting("b", 0),
+        node("old", 100),
+        node("lost", 90, zone="goa", status=GONE),
+    )
+    sums = cluster_health(view(*nodes), {"lost": 90}, FRESH_S + 1)
+    assert (sums.watching, sums.total.viewers, sums.total.share) == (300, 400, 0.3)
+    assert [(place, one.troubled) for place, one in sums.troubled_places()] == [
+        (("goa", ""), 90),
+        (("pune", "jio"), 30),
+    ]
+    assert (sums.refused, sums.stuck_streams) == ({"full": 5}, {"/a": {"a"}})
+
+
+def test_viewers_of_a_node_that_was_lost_before_a_partition_stay_in_trouble():
+    nodes = (node("a", 100), node("far", 70, zone="goa", status=GONE), node("lost", 90, status=GONE))
+    sums = cluster_health(view(*nodes), {"far": 60, "lost": 90}, 0, cut_off={"far"})
+    side = sums.other_side
+    assert (sums.total.troubled, side.nodes, side.viewers, side.missing) == (90, {"goa": 1}, 70, 60)
+
+
+def test_each_viewer_counts_for_their_lowest_cap():
+    viewers = {("goa", "jio"): 50, ("goa", "vi"): 10, ("goa", "airtel"): 40}
+    of_places = {("goa", ""): Cap(300, 1, 1), ("goa", "airtel"): Cap(None, 1, 1)}
+    of_node, of_stream = Limit(1500, "bandwidth", ("pune", "")), Limit(899, "link", ("pune", ""))
+    assert capped_viewers(viewers, {}, [], []) == ()
+    assert capped_viewers(viewers, of_places, [of_node], [(of_stream, 0.25)]) == (
+        CappedViewers("goa", "", "quality", 300, 60),
+        CappedViewers("pune", "", "bandwidth", 1500, 30),
+        CappedViewers("pune", "", "link", 899, 10),
+    )
