@@ -4,9 +4,9 @@ import ipaddress
 import socket
 from typing import NamedTuple
 
-from edge.decide.routing import Place
 from edge.decide.routing.reroutes import Reroute, Reroutes
 from edge.public.viewers.geo import Locator
+from edge.state.places import Place
 
 _GROUP_BITS = {4: 24, 16: 48}  # by bytes of an address
 _MAPPED = bytes(10) + b"\xff\xff"  # before an IPv4 address at a socket for both families

@@ -3,12 +3,12 @@
 from msgspec import Struct
 
 from edge.config import DnsConfig
-from edge.decide.routing import UNKNOWN_PLACE
 from edge.decide.routing.reroutes import Reroutes
 from edge.decide.routing.zone_choice import ZoneChoice
 from edge.dns.clients import locate, packed, reroute_of
 from edge.model import ConfigError, is_ip_address
 from edge.public.viewers.geo import Locator
+from edge.state.places import UNKNOWN_PLACE
 
 
 class DnsZone(Struct, frozen=True):

@@ -9,7 +9,6 @@ from typing import NamedTuple
 from zlib import crc32
 
 from edge.config import DnsConfig
-from edge.decide.routing import UNKNOWN_PLACE, Place
 from edge.decide.routing.host_names import Target
 from edge.decide.routing.reroutes import Reroute, Reroutes
 from edge.decide.routing.zone_choice import Zone, ZoneChoice
@@ -20,6 +19,7 @@ from edge.dns.http3 import Endpoint, host_and_port, https_record
 from edge.dns.wire import AAAA, A, Answer, Code, Name, Query
 from edge.net.sharded_cache import sharded_cache
 from edge.public.viewers.geo import Locator
+from edge.state.places import UNKNOWN_PLACE, Place
 
 ADDRESSES_MAX = 8  # in one answer
 _CACHED_CLIENTS = 65_536

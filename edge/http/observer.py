@@ -5,7 +5,7 @@ from contextlib import AbstractContextManager, nullcontext
 from typing import TYPE_CHECKING
 
 from edge.config import Config
-from edge.decide.routing import RouteAnswer
+from edge.decide.routing.query import RouteAnswer
 from edge.http.keys import CacheKey
 from edge.http.request import Request
 from edge.http.response import Response

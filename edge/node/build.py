@@ -19,7 +19,6 @@ from edge.config.protection import Protection
 from edge.config.services import ServiceTable
 from edge.decide.orders import cdn_changes, origin_changes
 from edge.decide.routing.reroutes import Reroute
-from edge.decide.viewers.quality import Place
 from edge.gossip import GossipNode
 from edge.http.copied_urls import target_inside
 from edge.http.node_urls import NodeUrls, with_host
@@ -66,11 +65,12 @@ from edge.public.viewers.echo import EchoApi
 from edge.public.viewers.geo import Locator
 from edge.public.viewers.health import HealthMeter
 from edge.public.viewers.proxies import Proxies
-from edge.public.viewers.quality import QualityMonitor, ViewerPlace
+from edge.public.viewers.quality import QualityMonitor
 from edge.public.viewers.request_log import RequestLog
 from edge.public.viewers.restrictions import PlaceGuard
 from edge.state.orders.revocations import Revocations
 from edge.state.overload.traffic import Traffic
+from edge.state.places import ZoneIsp
 from edge.state.viewers.token_use import Addresses, merge_addresses
 
 # Importing the modules for signed URLs takes 60 ms, so only nodes that may need them do so.
@@ -109,7 +109,7 @@ class Serving:
         self._node = node
         self._index = ServiceIndex()
         self.revocations = Revocations()
-        self.reroutes = dict[Place, Reroute]()  # only `Rerouter` changes them
+        self.reroutes = dict[ZoneIsp, Reroute]()  # only `Rerouter` changes them
         settings = CacheSettings.from_config(config)
         verifiers = create_verifiers(config, self._wall_s)
         self.cdns = Cdns(
@@ -295,7 +295,7 @@ class Serving:
 
     def _create_audience(self, locator: Locator) -> Audience:
         node = self._node
-        place = ViewerPlace(node.config.node.zone, node.config.node.isp)
+        place = (node.config.node.zone, node.config.node.isp)
         quality = QualityMonitor(
             node.config.quality,
             node=node.gossip,

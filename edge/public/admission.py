@@ -34,8 +34,9 @@ from edge.decide.overload.admission import (
 )
 from edge.decide.overload.fair_share import LOWEST_KBPS, WANTED_KBPS, Offer
 from edge.decide.overload.policy import is_last_resort
-from edge.decide.routing import UNKNOWN_PLACE, RouteAnswer, RouteQuery, Router
 from edge.decide.routing.cdns import Need
+from edge.decide.routing.query import RouteAnswer, RouteQuery
+from edge.decide.routing.router import Router
 from edge.decide.routing.zone_address import sharing_address
 from edge.http.cors import CORS, EXPOSE_HEADERS
 from edge.http.keys import without_directives
@@ -51,6 +52,7 @@ from edge.public.routing.shards import is_reload
 from edge.public.routing.steering import SteeringApi
 from edge.state.bounded import BoundedDict
 from edge.state.overload.traffic import Traffic
+from edge.state.places import UNKNOWN_PLACE
 from edge.state.view import ClusterView
 
 _REFUSAL = "no node has capacity for another viewer; please try again later\n"
@@ -290,7 +292,7 @@ class Sessions:
         return found
 
     def _zone_of(self, request: Request) -> str:
-        return self.audience.quality.place(request).zone
+        return self.audience.quality.place(request)[0]
 
     def _view(self) -> ClusterView:
         return self._routes.router.table(time.monotonic()).view

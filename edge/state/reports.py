@@ -88,3 +88,9 @@ class ReportTable[Value]:
 
     def __len__(self) -> int:
         return len(self._reports)
+
+
+def round_to_two_digits(value: float) -> int:
+    """Round to two significant digits; below 100 to a whole number. Then noise causes no new reports."""
+    step: int = 10 ** max(0, len(str(int(value))) - 2)
+    return step * round(value / step)

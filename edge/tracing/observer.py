@@ -25,7 +25,7 @@ from prometheus_client.core import Metric
 from edge.cache.backend import Purges
 from edge.cache.upstream.fetch import CdnLoop
 from edge.config import Config
-from edge.decide.routing import RouteAnswer
+from edge.decide.routing.query import RouteAnswer
 from edge.http.keys import CacheKey
 from edge.http.observer import Observer
 from edge.http.request import Client, Request

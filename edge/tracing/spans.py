@@ -14,7 +14,7 @@ from opentelemetry.semconv.attributes.network_attributes import NETWORK_PROTOCOL
 from opentelemetry.semconv.attributes.url_attributes import URL_PATH, URL_SCHEME
 from opentelemetry.trace import Span, SpanKind, Status, StatusCode, Tracer
 
-from edge.decide.routing import RouteAnswer
+from edge.decide.routing.query import RouteAnswer
 from edge.http.marks import ROUTE_PATH as ROUTE
 from edge.http.marks import without_tokens
 from edge.http.request import STEERING_PREFIX, Client, Request

@@ -59,7 +59,7 @@ from edge.public.overload.caps import CapEnforcer
 from edge.public.routing.redirects import Routes
 from edge.public.shedding import LoadShedder
 from edge.public.viewers.geo import Locator
-from edge.public.viewers.quality import QualityMonitor, ViewerPlace
+from edge.public.viewers.quality import QualityMonitor
 from edge.report.draft import Draft
 from edge.report.records import Span
 from edge.state.orders.revocations import Revocations
@@ -208,7 +208,7 @@ def _load_shedder(bench, cache):
         config.quality,
         node=bench.node,
         locator=locator,
-        own_place=ViewerPlace(),
+        own_place=("", ""),
         on_event=lambda _: None,
         reroutes={},
     )

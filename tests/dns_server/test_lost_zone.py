@@ -3,9 +3,9 @@
 import pytest
 from msgspec.structs import replace
 
-from edge.decide.routing import Place
 from edge.decide.routing.zone_choice import ZoneChoice, sum_zones
 from edge.model import ZONE_IPS_TAG, Address
+from edge.state.places import Place
 from virtual_network import Network, load, member
 
 SNAPSHOT_S = 0.2

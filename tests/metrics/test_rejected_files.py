@@ -42,7 +42,7 @@ FILES = {  # by content
 @pytest.fixture
 async def node(running, tmp_path, monkeypatch):
     """A node that reads a file of each kind."""
-    for module in ("net.file_watcher", "node.cdns", "node.keyring", "node.services"):
+    for module in ("net.file_watcher", "node.cdns", "node.orders.keyring", "node.services"):
         monkeypatch.setattr(f"edge.{module}.CHECK_EVERY_S", 0.05)
     cert, key = Authority(tmp_path).sign("pune", "127.0.0.1")
     for name in ("keys.json", "live.json"):

@@ -6,7 +6,7 @@ import orjson
 import pytest
 
 from cache.fake_origin import SEGMENT
-from edge.decide.routing import RouteAnswer, RouteQuery
+from edge.decide.routing.query import RouteAnswer, RouteQuery
 from edge.http.response import Response
 from wait import until
 

@@ -9,7 +9,7 @@ import math
 from typing import NamedTuple
 
 from edge.config import MonsoonConfig
-from edge.state.overload.traffic import round_to_two_digits
+from edge.state.reports import round_to_two_digits
 
 # Shares of the bandwidth
 MEDIA_SHARE = 0.88  # the rest is for TCP and TLS, and for players that fill their buffers

@@ -4,8 +4,9 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from edge.decide.viewers.quality import Cap, Place
+from edge.decide.viewers.quality import Cap
 from edge.model import PLACES_TOLD, CappedViewers
+from edge.state.places import ZoneIsp
 
 # The reasons of caps. They are labels of metrics.
 QUALITY = "quality"  # players at a place stall
@@ -20,12 +21,12 @@ class Limit(NamedTuple):
 
     kbps: int
     reason: str
-    place: Place  # where its viewers are shown
+    place: ZoneIsp  # where its viewers are shown
 
 
 def capped_viewers(
-    viewers: Mapping[Place, float],
-    of_places: Mapping[Place, Cap],
+    viewers: Mapping[ZoneIsp, float],
+    of_places: Mapping[ZoneIsp, Cap],
     of_node: Sequence[Limit],
     of_streams: Sequence[tuple[Limit, float]],
 ) -> tuple[CappedViewers, ...]:

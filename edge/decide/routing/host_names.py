@@ -1,10 +1,10 @@
 """What the names of zones and nodes in the cluster's domain lead to."""
 
 from edge.config.dns import label_of
-from edge.decide.routing import Place
 from edge.decide.routing.zone_address import fitness
 from edge.decide.routing.zone_choice import nodes_for_viewers, zone_addresses
 from edge.model import host_of
+from edge.state.places import Place
 from edge.state.view import ClusterView, NodeView
 
 # Addresses; or the place of a zone without a node for viewers, whose name leads to other zones.

@@ -3,17 +3,6 @@
 from typing import NamedTuple
 
 
-class Place(NamedTuple):
-    """Location of a viewer; unknown parts are empty."""
-
-    zone: str = ""
-    region: str = ""
-    isp: str = ""
-
-
-UNKNOWN_PLACE = Place()
-
-
 class RouteQuery(NamedTuple):
     """A request to choose a node for a viewer."""
 

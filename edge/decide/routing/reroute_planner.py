@@ -29,8 +29,8 @@ from edge.decide.viewers.path_quality import (
     PathStats,
     bad_paths,
 )
-from edge.decide.viewers.quality import Place
 from edge.model import Status
+from edge.state.places import ZoneIsp
 from edge.state.view import ClusterView, NodeView
 
 REROUTES_MAX = 32
@@ -372,7 +372,7 @@ class ReroutePlanner:
         self._zone = zone
         self._groups = min(shards, GROUPS_MAX)
         self._full_load = full_load
-        self._due_since = dict[tuple[Place, Reroute | None, Phase], float]()  # by state and next phase
+        self._due_since = dict[tuple[ZoneIsp, Reroute | None, Phase], float]()  # by state and next phase
 
     def plan(
         self,

@@ -14,7 +14,7 @@ from msgspec import Meta, Struct, structs
 from edge.decide.rendezvous import hash64
 from edge.decide.routing.shards import Shard
 from edge.decide.viewers.path_quality import CDN_PREFIX
-from edge.decide.viewers.quality import Place
+from edge.state.places import ZoneIsp
 
 KEY_PREFIX = "reroute/"
 REROUTE_TTL_S = 120  # the nodes of the bad zone renew it while it is needed
@@ -54,7 +54,7 @@ class Target(Struct, frozen=True, array_like=True):
 class Reroute(Struct, frozen=True, array_like=True):
     """The state of one place. Times are Unix seconds."""
 
-    place: Place
+    place: ZoneIsp
     bad_zone: str
     groups: Annotated[int, Meta(ge=1, le=GROUPS_MAX)]
     since: int
@@ -156,7 +156,7 @@ class Reroute(Struct, frozen=True, array_like=True):
         return f"{share} try {target.name}"
 
 
-Reroutes = Mapping[Place, Reroute]
+Reroutes = Mapping[ZoneIsp, Reroute]
 
 
 def parse_reroute(body: str) -> Reroute | None:
@@ -167,6 +167,6 @@ def parse_reroute(body: str) -> Reroute | None:
         return None
 
 
-def moved_places(reroutes: Reroutes) -> set[Place]:
+def moved_places(reroutes: Reroutes) -> set[ZoneIsp]:
     """The places of which some viewers are rerouted. The figures of a zone include those of its providers."""
     return {(zone, name) for (zone, isp), reroute in reroutes.items() if reroute.used for name in (isp, "")}

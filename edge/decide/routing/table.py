@@ -11,6 +11,8 @@ from edge.decide.routing.tiers import Layout, NodePlacement, capacity_weight, zo
 from edge.model import Status
 from edge.state.view import ClusterView, NodeView
 
+_DEFAULT_POLICY = RoutingPolicy()
+
 
 class RoutingTable:
     """Answers queries for one view.
@@ -144,6 +146,13 @@ class RoutingTable:
         return Choice(
             candidates, tier, group, current, rank, limit, "; the viewer stays there", is_current=True
         )
+
+
+def route(
+    view: ClusterView, query: RouteQuery, pending: Mapping[str, int], policy: RoutingPolicy = _DEFAULT_POLICY
+) -> RouteAnswer | None:
+    """Answer one query. For many queries on the same view, build a `RoutingTable`."""
+    return RoutingTable(view, policy, pending).route(query)
 
 
 def _is_placed(node: NodeView) -> bool:

@@ -17,12 +17,13 @@ from edge.decide.orders.event_capacity import cluster_capacity, zone_shares
 from edge.decide.orders.schedule import ScheduledEvent
 from edge.decide.overload.admission import Priority, load_limit
 from edge.decide.overload.fair_share import at_fair_share
-from edge.decide.routing import Place, RouteQuery
 from edge.decide.routing.policy import BUSY_SHARE
+from edge.decide.routing.query import RouteQuery
 from edge.decide.routing.reroutes import Reroute
 from edge.decide.routing.tiers import Layout, NodePlacement, zone_regions
 from edge.decide.routing.zone_address import fitness
 from edge.decide.viewers.sites import Position, distance_km, zone_positions
+from edge.state.places import Place
 from edge.state.view import ClusterView, NodeView
 
 # Loads are viewers over the number from which on a zone is full.

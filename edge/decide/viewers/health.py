@@ -8,8 +8,9 @@ from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field
 
 from edge.decide.overload.caps import Limit
-from edge.decide.viewers.quality import FRESH_S, Place
+from edge.decide.viewers.quality import FRESH_S
 from edge.model import NO_HEALTH, PLACES_TOLD, PlaceHealth
+from edge.state.places import ZoneIsp
 from edge.state.view import ClusterView
 from edge.state.viewers.session_health import State
 
@@ -52,7 +53,7 @@ class ClusterHealth:
     """The sums of all nodes; in a large cluster, those of one region."""
 
     total: Tally = field(default_factory=Tally)
-    places: dict[Place, Tally] = field(default_factory=dict)
+    places: dict[ZoneIsp, Tally] = field(default_factory=dict)
     watching: int = 0
     refused: Counter[str] = field(default_factory=Counter)  # by reason
     stuck_streams: dict[str, set[str]] = field(default_factory=dict)  # with the zones
@@ -64,7 +65,7 @@ class ClusterHealth:
         """Of all who watch or want to, 0 to 1."""
         return self.refused.total() / max(1, self.watching + self.refused.total())
 
-    def troubled_places(self) -> list[tuple[Place, Tally]]:
+    def troubled_places(self) -> list[tuple[ZoneIsp, Tally]]:
         """Where the trouble is; the place with most viewers in trouble comes first."""
         fewest = 1 if self.total.share >= CRITICAL_SHARE else TROUBLED_MIN
         found = [
@@ -74,7 +75,7 @@ class ClusterHealth:
         ]
         return sorted(found, key=lambda item: (-item[1].troubled, item[0]))
 
-    def add(self, place: Place, viewers: int, reasons: Mapping[str, int]) -> None:
+    def add(self, place: ZoneIsp, viewers: int, reasons: Mapping[str, int]) -> None:
         """Count viewers at a place."""
         tally = self.places.setdefault(place, Tally())
         tally.viewers += viewers
@@ -90,7 +91,7 @@ def level_of(share: float, viewers: int) -> str:
 
 
 def by_place(
-    viewers: Mapping[tuple[str, str, State], float], own: Place, vanished: int, viewers_min: int
+    viewers: Mapping[tuple[str, str, State], float], own: ZoneIsp, vanished: int, viewers_min: int
 ) -> tuple[PlaceHealth, ...]:
     """The places of one node's viewers. The first is the node's zone, which also has those that do not fit.
 
@@ -100,7 +101,7 @@ def by_place(
         vanished: viewers of the node.
         viewers_min: smaller places are not named, because that could reveal a single viewer's data.
     """
-    places: dict[Place, dict[State, float]] = {}
+    places: dict[ZoneIsp, dict[State, float]] = {}
     for (zone, isp, state), count in viewers.items():
         _add(places.setdefault((zone or own[0], isp or own[1]), {}), [(state, count)])
     rest = places.pop((own[0], ""), {})
@@ -157,7 +158,7 @@ def _troubled(states: Mapping[State, float]) -> float:
     return sum(count for state, count in states.items() if state.is_trouble)
 
 
-def _health(place: Place, states: Mapping[State, float], vanished: int) -> PlaceHealth:
+def _health(place: ZoneIsp, states: Mapping[State, float], vanished: int) -> PlaceHealth:
     counted = (State.LATE, State.STUCK, State.FAILED, State.RECOVERED)
     late, stuck, failed, recovered = (round(states.get(state, 0)) for state in counted)
     return PlaceHealth(

@@ -9,9 +9,9 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from edge.decide.viewers.quality import Place
 from edge.model import PATHS_TOLD, PathQuality, Status
-from edge.state.overload.traffic import round_to_two_digits
+from edge.state.places import ZoneIsp
+from edge.state.reports import round_to_two_digits
 from edge.state.view import ClusterView
 from edge.state.viewers.quality import STALLED_ADDRESSES_MIN
 
@@ -33,7 +33,7 @@ _KBPS_MIN = 50  # so that a paused player does not outweigh the others
 class NetworkPath(NamedTuple):
     """From a place to a source of video."""
 
-    place: Place
+    place: ZoneIsp
     source: str  # a zone, `CDN_PREFIX` and a name, or `REPORTED`; in a node's own survey, empty for that node
 
 
@@ -99,7 +99,7 @@ def sum_paths(parts: Iterable[tuple[NetworkPath, PathStats]]) -> dict[NetworkPat
 def bad_paths(paths: Mapping[NetworkPath, PathStats]) -> set[NetworkPath]:
     """Those that are bad, compared with the viewers of all other places."""
     total = PathStats()
-    by_place = dict[Place, PathStats]()
+    by_place = dict[ZoneIsp, PathStats]()
     for path, stats in paths.items():
         if stats.viewers:  # not players' reports
             total.add(stats)
@@ -113,7 +113,7 @@ def bad_paths(paths: Mapping[NetworkPath, PathStats]) -> set[NetworkPath]:
 
 
 def path_reports(
-    paths: Mapping[NetworkPath, PathStats], rerouted: Collection[Place], viewers_min: int
+    paths: Mapping[NetworkPath, PathStats], rerouted: Collection[ZoneIsp], viewers_min: int
 ) -> tuple[PathQuality, ...]:
     """What a node tells the others, the most important first. Of a `rerouted` place, even a few viewers count."""
     reports = [

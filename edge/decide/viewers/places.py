@@ -13,10 +13,10 @@ from edge.config.columns import (
     split_columns,
 )
 from edge.config.country_codes import COUNTRIES
-from edge.decide.routing.query import Place
 from edge.decide.viewers.sites import Sites
 from edge.model import NAME_MAX_BYTES, ConfigError
 from edge.state.networks import PrefixTable, parse_network
+from edge.state.places import Place
 
 NETWORKS_MAX = 250_000
 FILE_MAX_BYTES = 32 * 1024 * 1024

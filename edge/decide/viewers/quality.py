@@ -13,6 +13,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from edge.model import PlaceQuality, Quality
+from edge.state.places import ZoneIsp
 from edge.state.reports import Report
 from edge.state.view import ClusterView
 
@@ -22,8 +23,6 @@ HEADROOM = 0.8  # the peak bitrate of a rendition may be at most this share of t
 AMPLE = 3.0  # throughput over the bitrate, from which on stalls must have another cause, such as a lost node
 STALLED_SHARE_MIN = 0.25  # of all viewers of a place; fewer may have bad links of their own
 NO_CAP = 0
-
-Place = tuple[str, str]  # zone and provider; an empty provider stands for the whole zone
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -63,11 +62,11 @@ class Cap(NamedTuple):
     nodes: int  # nodes that have players there
 
 
-def place_stats(view: ClusterView, now: float) -> dict[Place, PlaceStats]:
+def place_stats(view: ClusterView, now: float) -> dict[ZoneIsp, PlaceStats]:
     """Statistics of all live nodes by place, sorted by place."""
-    reports: dict[Place, list[PlaceQuality]] = {}
-    viewers = Counter[Place]()
-    stalled = Counter[Place]()
+    reports: dict[ZoneIsp, list[PlaceQuality]] = {}
+    viewers = Counter[ZoneIsp]()
+    stalled = Counter[ZoneIsp]()
     for of_node in _fresh_reports(view, now):
         for report in of_node.value:
             reports.setdefault((report.zone, report.isp), []).append(report)
@@ -98,9 +97,9 @@ def propose(previous: CapProposal, stats: PlaceStats | None, policy: CapPolicy, 
     return CapProposal(cap_kbps, now, None, reason)
 
 
-def agreed_caps(view: ClusterView, now: float) -> dict[Place, Cap]:
+def agreed_caps(view: ClusterView, now: float) -> dict[ZoneIsp, Cap]:
     """The caps in effect: for each place, the highest one such that more than half of the nodes propose it or less."""
-    proposals: dict[Place, list[float]] = {}
+    proposals: dict[ZoneIsp, list[float]] = {}
     for of_node in _fresh_reports(view, now):
         for report in of_node.value:
             proposals.setdefault((report.zone, report.isp), []).append(report.cap_kbps or float("inf"))
@@ -113,7 +112,7 @@ def agreed_caps(view: ClusterView, now: float) -> dict[Place, Cap]:
     return agreed
 
 
-def find_cap(caps: Mapping[Place, Cap], zone: str, isp: str) -> int | None:
+def find_cap(caps: Mapping[ZoneIsp, Cap], zone: str, isp: str) -> int | None:
     """The cap for a viewer, kbit/s: that of the provider if there is one, else that of the zone. None: no cap."""
     cap = caps.get((zone, isp)) or caps.get((zone, ""))
     return cap.kbps if cap else None
@@ -128,11 +127,11 @@ class BitrateCaps:
 
     def __init__(self, policy: CapPolicy) -> None:
         self._policy = policy
-        self.stats: dict[Place, PlaceStats] = {}
-        self.proposals: dict[Place, CapProposal] = {}
-        self.agreed: dict[Place, Cap] = {}
+        self.stats: dict[ZoneIsp, PlaceStats] = {}
+        self.proposals: dict[ZoneIsp, CapProposal] = {}
+        self.agreed: dict[ZoneIsp, Cap] = {}
 
-    def propose(self, own: Quality, view: ClusterView, now: float, moved: Container[Place] = ()) -> Quality:
+    def propose(self, own: Quality, view: ClusterView, now: float, moved: Container[ZoneIsp] = ()) -> Quality:
         """Update the proposals, and return this node's statistics `own` with them, to be sent to the cluster.
 
         The places in `moved` get no cap, which would hide whether their reroute helps.
@@ -149,7 +148,7 @@ class BitrateCaps:
             replace(report, cap_kbps=self.proposals[report.zone, report.isp].cap_kbps) for report in own
         )
 
-    def apply_agreed(self, view: ClusterView, now: float) -> list[tuple[Place, int | None, str]]:
+    def apply_agreed(self, view: ClusterView, now: float) -> list[tuple[ZoneIsp, int | None, str]]:
         """Apply the caps that nodes agree on; return each changed cap with its place and reason."""
         before, self.agreed = self.agreed, agreed_caps(view, now)
         changed = []
@@ -165,7 +164,7 @@ class BitrateCaps:
         """The cap for a viewer at a place, kbit/s; None: no cap."""
         return find_cap(self.agreed, zone, isp) if self.agreed else None
 
-    def _reason(self, place: Place, cap: Cap | None) -> str:
+    def _reason(self, place: ZoneIsp, cap: Cap | None) -> str:
         """Why a cap has changed. The reason of this node's proposal counts only if the others have followed it."""
         if cap is None:
             return "too few players report from there"

@@ -8,8 +8,8 @@ from collections.abc import Iterable
 from functools import lru_cache
 from typing import NamedTuple
 
-from edge.decide.routing.query import Place
 from edge.model import Member, Status
+from edge.state.places import Place
 
 Position = tuple[float, float]  # latitude and longitude, degrees
 _EARTH_DIAMETER_KM = 12_742

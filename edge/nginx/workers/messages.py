@@ -21,7 +21,6 @@ from edge.config.signing import KeysFile
 from edge.decide.origins.sightings import Stuck
 from edge.decide.origins.stream_checks import StreamCheck
 from edge.decide.overload.session_rate import Arrivals
-from edge.decide.routing import Place
 from edge.decide.viewers.sites import Sites
 from edge.http.observer import Observer
 from edge.http.request import Request
@@ -38,6 +37,7 @@ from edge.public.playlists.session_start import Admission, SessionStart
 from edge.public.playlists.uri_tokens import UriTokens
 from edge.public.viewers.health import Survey
 from edge.state.overload.traffic import Batch
+from edge.state.places import Place
 from edge.state.view import ClusterView
 from edge.state.viewers.active import Sampling, ViewerSample
 from edge.state.viewers.counts import Selection, ViewerCounts

@@ -11,12 +11,12 @@ from edge.config import Config
 from edge.decide.routing.reroute_planner import ReroutePlanner, turn_s
 from edge.decide.routing.reroutes import KEY_PREFIX, REROUTE_TTL_S, Phase, Reroute, parse_reroute
 from edge.decide.viewers.path_quality import NetworkPath, PathStats, cluster_paths
-from edge.decide.viewers.quality import Place
 from edge.gossip import GossipNode
 from edge.gossip.events import EventRejectedError
 from edge.model import BODY_MAX_BYTES, ConfigError, Durable, EventKind, GossipEvent, UrgentEvent
 from edge.node.build import Serving
 from edge.node.orders.events import DurableEvents
+from edge.state.places import ZoneIsp
 
 log = logging.getLogger(__name__)
 
@@ -50,7 +50,7 @@ class Rerouter:
         self._is_enabled = config.quality.reroute
         self._planner = ReroutePlanner(self._zone, config.steering.shards, config.full_load)
         self._reroutes = serving.reroutes
-        self._expiries = dict[Place, float]()  # Unix seconds
+        self._expiries = dict[ZoneIsp, float]()  # Unix seconds
         self.steps = Counter[Phase]()  # that this node has published
         self.not_announced = 0
         events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, self._apply)

@@ -11,7 +11,6 @@ from edge.decide.overload.caps import BANDWIDTH, LINK, OVERRIDE, SHARED, Limit, 
 from edge.decide.routing.reroutes import Reroutes
 from edge.decide.viewers.health import ClusterHealth, by_place, cluster_health
 from edge.decide.viewers.path_quality import path_reports, sum_paths
-from edge.decide.viewers.quality import Place
 from edge.decide.viewers.vanished import TROUBLED_SHARE, VanishedViewers
 from edge.gossip import GossipNode
 from edge.http.keys import path_of
@@ -23,6 +22,7 @@ from edge.public.port.front import FrontCache
 from edge.public.routing.steering_reports import RerouteReports
 from edge.public.viewers.health import SURVEY_EVERY_S, HealthMeter, Survey, add_surveys
 from edge.state.bounded import BoundedDict
+from edge.state.places import ZoneIsp
 from edge.state.viewers.session_health import State
 
 _ENDED_SHARE = 0.25  # of the viewers; if their stream has ended, nobody counts as vanished
@@ -68,7 +68,7 @@ class HealthMonitor:
         self._audience = audience
         self._reroutes = reroutes
         self._reports = reports
-        self._capped_at = BoundedDict[Place, float](_CAPPED_PLACES_MAX)
+        self._capped_at = BoundedDict[ZoneIsp, float](_CAPPED_PLACES_MAX)
         self._gossip = gossip
         self._meter = meter
         self._cache = cache
@@ -138,7 +138,7 @@ class HealthMonitor:
     def _capped(self, survey: Survey) -> tuple[CappedViewers, ...]:
         audience = self._audience
         own_zone, own_isp = self._place
-        viewers = defaultdict[Place, float](float)
+        viewers = defaultdict[ZoneIsp, float](float)
         for (zone, isp, _), count in survey.viewers.items():
             viewers[zone or own_zone, isp or own_isp] += count
         caps = {

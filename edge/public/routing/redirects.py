@@ -21,10 +21,12 @@ import orjson
 from edge.config import RoutingConfig
 from edge.decide.overload.admission import followers_max
 from edge.decide.overload.fair_share import LOWEST_KBPS, WANTED_KBPS, Offer
-from edge.decide.routing import Place, RouteAnswer, RouteQuery, Router, policy_from_config
 from edge.decide.routing.cdns import Need
 from edge.decide.routing.explain import NO_NODE_AVAILABLE
+from edge.decide.routing.policy import policy_from_config
+from edge.decide.routing.query import RouteAnswer, RouteQuery
 from edge.decide.routing.reroutes import Reroutes
+from edge.decide.routing.router import Router
 from edge.decide.routing.steering import SteeringPolicy
 from edge.http.keys import Kind, kind_of
 from edge.http.marks import ROUTE_PATH
@@ -40,6 +42,7 @@ from edge.public.routing.shards import STORED_S, Shards
 from edge.public.routing.sticky import StickyNodes
 from edge.public.viewers.geo import Locator
 from edge.state.histogram import Histogram
+from edge.state.places import Place
 from edge.state.view import ClusterView
 
 RETRY_AFTER_S = (1, 5)  # random, so that refused viewers do not all return at once

@@ -7,7 +7,7 @@ If the node has got a zone address since, its viewers use that.
 """
 
 from edge.decide.overload.policy import is_last_resort
-from edge.decide.routing import RouteAnswer
+from edge.decide.routing.query import RouteAnswer
 from edge.decide.routing.shards import Shard
 from edge.http.request import Request
 from edge.public.routing.shards import Shards, hashed_shard

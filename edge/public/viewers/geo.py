@@ -9,7 +9,6 @@ from ipaddress import IPv4Address, IPv6Address
 from itertools import chain, islice
 
 from edge.config import RoutingConfig
-from edge.decide.routing import UNKNOWN_PLACE, Place
 from edge.decide.viewers.places import FILE_MAX_BYTES, WARNINGS_MAX, PlacesTable, parse_places
 from edge.decide.viewers.sites import Location, Sites
 from edge.http.request import Request
@@ -17,6 +16,7 @@ from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
 from edge.net.text_files import decode_text
 from edge.public.viewers.geoip import Databases
+from edge.state.places import UNKNOWN_PLACE, Place
 
 _CACHED_PLACES = 16_384
 _FIELD = "routing.places_file"

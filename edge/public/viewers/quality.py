@@ -6,20 +6,20 @@ At most `SAMPLES_PER_S` requests per second are evaluated, so the cost does not 
 import asyncio
 import time
 from collections.abc import Callable
-from typing import Any, NamedTuple
+from typing import Any
 
 from msgspec.structs import replace
 
 from edge.config import QualityConfig
-from edge.decide.routing import Place as RoutingPlace
 from edge.decide.routing.reroutes import Reroutes, moved_places
-from edge.decide.viewers.quality import BitrateCaps, CapPolicy, Place, PlaceStats
+from edge.decide.viewers.quality import BitrateCaps, CapPolicy, PlaceStats
 from edge.gossip import GossipNode
 from edge.http.cmcd import FIELDS, Cmcd, parse
 from edge.http.request import Request
 from edge.model import GossipEvent
 from edge.public.viewers.geo import Locator
 from edge.state.networks import client_network
+from edge.state.places import Place, ZoneIsp
 from edge.state.viewers.player_reports import ReportLimiter
 from edge.state.viewers.quality import QualityMeter, Sample
 
@@ -27,13 +27,6 @@ UPDATE_EVERY_S = 1.0
 SAMPLES_PER_S = 200
 # CMCD object types that say something about video; "": not given.
 _MEDIA = frozenset(("v", "av", "m", "i", ""))
-
-
-class ViewerPlace(NamedTuple):
-    """Where a viewer is, as far as playback quality is compared."""
-
-    zone: str = ""
-    isp: str = ""
 
 
 class Sampler:
@@ -74,7 +67,7 @@ class QualityMonitor:
         *,
         node: GossipNode,
         locator: Locator,
-        own_place: ViewerPlace,
+        own_place: ZoneIsp,
         on_event: Callable[[GossipEvent], None],  # called for each change of a cap
         reroutes: Reroutes,
         share: Callable[[], float] = lambda: 1.0,  # see `Viewers.share`
@@ -100,7 +93,7 @@ class QualityMonitor:
         self.has_caps = False  # whether any place has one
         self.changes = 0  # of caps
 
-    def place(self, request: Request) -> ViewerPlace:
+    def place(self, request: Request) -> ZoneIsp:
         """Zone and ISP of a viewer; those of this node if they are unknown."""
         return self._with_defaults(self._locator.place(request))
 
@@ -112,7 +105,7 @@ class QualityMonitor:
             if sample := sample_of(data, request.address):
                 self.add(self._locator.place(request), sample)
 
-    def add(self, place: RoutingPlace, sample: Sample) -> None:
+    def add(self, place: Place, sample: Sample) -> None:
         """Evaluate a sample of a viewer at a place."""
         now = time.monotonic()
         if self.limiter.accepts(
@@ -140,7 +133,7 @@ class QualityMonitor:
             change = "bitrate cap removed" if kbps is None else f"bitrate capped at {kbps} kbit/s"
             text = f"{where}: {change}: {reason}"
             self._on_event(GossipEvent("quality", self._node.member.name, text, now))
-        self.zone_kbps = caps.cap(self._own_place.zone, "")
+        self.zone_kbps = caps.cap(self._own_place[0], "")
         self.has_caps = any(cap.kbps for cap in caps.agreed.values())
 
     def status(self) -> dict[str, Any]:
@@ -148,7 +141,7 @@ class QualityMonitor:
         places = [self._place_status(place, seen) for place, seen in self.caps.stats.items()]
         return {"self": self._node.member.name, "places": places, "samples": self.meter.samples}
 
-    def _place_status(self, place: Place, seen: PlaceStats) -> dict[str, Any]:
+    def _place_status(self, place: ZoneIsp, seen: PlaceStats) -> dict[str, Any]:
         agreed = self.caps.agreed.get(place)
         standing = self.caps.proposals.get(place)
         return {
@@ -168,8 +161,8 @@ class QualityMonitor:
     def _is_sampled(self) -> bool:
         return self._config.enabled and self._sampler.selects_next(time.monotonic())
 
-    def _with_defaults(self, place: RoutingPlace) -> ViewerPlace:
-        return ViewerPlace(place.zone or self._own_place.zone, place.isp or self._own_place.isp)
+    def _with_defaults(self, place: Place) -> ZoneIsp:
+        return place.zone or self._own_place[0], place.isp or self._own_place[1]
 
 
 def sample_of(cmcd: Cmcd, address: str) -> Sample | None:

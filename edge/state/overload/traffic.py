@@ -9,6 +9,7 @@ from itertools import islice
 from edge.model import PATH_MAX_BYTES, TOP_SEGMENTS, Demand, HotSegment, Load, TopSegments
 from edge.state.bounded import BoundedDict
 from edge.state.decaying_sum import RATE_TAU_S, DecayingSum
+from edge.state.reports import round_to_two_digits
 from edge.state.viewers.active import Sampling, Viewers, ViewerSample
 from edge.state.viewers.players import UNKNOWN_OBJECT, StreamObject
 from edge.state.viewers.sent_bytes import SentBytes
@@ -262,12 +263,6 @@ class Traffic:
             self._known_rewinds.put(segment, is_rewind)
         if is_rewind:
             self._rewinds.add(segment, now, count, clients)
-
-
-def round_to_two_digits(value: float) -> int:
-    """Round to two significant digits; below 100 to a whole number."""
-    step: int = 10 ** max(0, len(str(int(value))) - 2)
-    return step * round(value / step)
 
 
 def _round_lag(lag_ms: float) -> int:

@@ -6,7 +6,7 @@ from itertools import accumulate
 from typing import NamedTuple
 
 from edge.model import PLACES_TOLD, PlaceQuality, Quality
-from edge.state.overload.traffic import round_to_two_digits
+from edge.state.reports import round_to_two_digits
 
 # Time constant of the averages: some segments long, but shorter than the evaluation of a bitrate cap.
 TAU_S = 6.0

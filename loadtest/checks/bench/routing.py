@@ -5,7 +5,7 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from edge.decide.routing import Router
+from edge.decide.routing.router import Router
 from loadtest.checks.bench.gossip_feed import GossipFeed
 from loadtest.checks.bench.http_load import compare_rates
 from loadtest.checks.bench.routing_processes import measure_balance, measure_dead_nodes

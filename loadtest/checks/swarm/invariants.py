@@ -9,8 +9,9 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from edge.decide import routing
+from edge.decide.routing import table as routing
 from edge.decide.routing import tiers
+from edge.decide.routing.query import RouteQuery
 from edge.gossip.members import GONE
 from edge.model import Member, Status, generation_of, is_http_url
 from edge.state.view import ClusterView, Link, NodeView, Partition
@@ -230,7 +231,7 @@ class RoutingIsConsistent(Invariant):
             return ""
         view = step.node.view()
         own = view.node(step.host.name)
-        query = routing.RouteQuery(f"/live/{count % _PATHS}.m4s", step.host.place.city if count % 3 else "")
+        query = RouteQuery(f"/live/{count % _PATHS}.m4s", step.host.place.city if count % 3 else "")
         answer = routing.route(view, query, {})
         if own and own.takes_viewers and answer is None:
             return "has no route, although it takes viewers itself"
@@ -241,7 +242,7 @@ class RoutingIsConsistent(Invariant):
             return f"routes viewers to {answer.node if answer else ''} with the URL {chosen.member.public!r}"
         return self._compare(view, query, answer.node if answer else "no node")
 
-    def _compare(self, view: ClusterView, query: routing.RouteQuery, node: str) -> str:
+    def _compare(self, view: ClusterView, query: RouteQuery, node: str) -> str:
         shared = replace(view, version=0, nodes=tuple(_without_local_knowledge(one) for one in view.nodes))
         answer = routing.route(shared, query, {})
         if (answer.node if answer else "no node") != node:

@@ -12,8 +12,8 @@ from unittest import mock
 
 from msgspec import structs
 
-from edge.decide import routing
-from edge.decide.routing import RouteAnswer, RouteQuery, table, tiers
+from edge.decide.routing import table, tiers
+from edge.decide.routing.query import RouteAnswer, RouteQuery
 from edge.gossip import view_builder
 from edge.gossip.broadcast import Selection
 from edge.gossip.catch_up import CatchUp
@@ -52,7 +52,7 @@ _init_members = MemberTable.__init__
 _merge_member = MemberTable.merge
 _apply_loads = Publisher.on_loads
 _share = tiers.capacity_weight
-_route = routing.route
+_route = table.route
 _on_nack = Prober.on_nack
 _merge_event = EventLog.merge
 _on_event = Events.on_event
@@ -244,7 +244,7 @@ def _route_by_arrival(node: NodeView) -> float:
     return float(_share(node)) * (1 + (node.load.at % 1 if node.load else 0))
 
 
-@_mutant(routing, routing.route, "routing")
+@_mutant(table, table.route, "routing")
 def _no_answer_alone(view: ClusterView, query: RouteQuery, pending: Mapping[str, int]) -> RouteAnswer | None:
     """A node that can reach no other one has no route for viewers."""
     return None if len(view.alive) == 1 else _route(view, query, pending)

@@ -2,13 +2,13 @@
 
 from typing import NamedTuple
 
-from edge.decide.viewers.quality import Place
+from edge.state.places import ZoneIsp
 
 
 class Failure(NamedTuple):
     """A thin link that the viewers of a place share to their own zone, or a bad last mile to all zones."""
 
-    place: Place
+    place: ZoneIsp
     at_s: int
     repaired_at_s: int
     kbps: int  # for each viewer who is there when it begins

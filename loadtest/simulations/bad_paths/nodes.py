@@ -11,8 +11,8 @@ from edge.decide.routing.reroutes import GROUPS_MAX, REROUTE_TTL_S, Phase, Rerou
 from edge.decide.routing.shards import Shard
 from edge.decide.routing.steering import SteeringPolicy, SteeringTable
 from edge.decide.viewers.path_quality import NetworkPath, PathStats, cluster_paths, path_reports
-from edge.decide.viewers.quality import Place
 from edge.model import Load, ViewerHealth
+from edge.state.places import ZoneIsp
 from edge.state.reports import Report
 from edge.state.view import ClusterView, Link, NodeView
 from loadtest.simulations.bad_paths.players import STEP_S, WEIGHT, Players
@@ -29,7 +29,7 @@ class Nodes:
     """All nodes. Zone addresses spread the viewers of a zone evenly."""
 
     def __init__(self, fleet: Fleet, players: Players) -> None:
-        self.reroutes = dict[Place, Reroute]()
+        self.reroutes = dict[ZoneIsp, Reroute]()
         self._fleet = fleet
         self._players = players
         self._nodes = [NodeView(member) for member in fleet.members]
@@ -38,7 +38,7 @@ class Nodes:
             next(node for node in self._by_name if fleet.members[node].zone == zone) for zone in fleet.zones
         ]
         self._planners = [ReroutePlanner(zone, GROUPS_MAX, 1.0) for zone in fleet.zones]
-        self._earlier = deque[dict[Place, Reroute]](maxlen=_LATE_S // STEP_S)
+        self._earlier = deque[dict[ZoneIsp, Reroute]](maxlen=_LATE_S // STEP_S)
         where = places(fleet.size)
         self.rtts_s = [
             [2 * one_way_delay_s(where[node], where[other]) for other in self._first] for node in self._first

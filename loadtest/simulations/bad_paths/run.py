@@ -9,7 +9,7 @@ from itertools import groupby, pairwise
 import numpy as np
 
 from edge.decide.routing.reroutes import GROUPS_MAX, Reroute
-from edge.decide.viewers.quality import Place
+from edge.state.places import ZoneIsp
 from loadtest.load.scenario.curve import ViewerCurve
 from loadtest.load.scenario.load import load
 from loadtest.simulations.bad_paths.failures import Failure
@@ -30,10 +30,10 @@ class Figures:
     displaced: int = 0  # new viewers whom a full zone has passed on
     stalled_s: float = 0.0  # of all viewers
     most_moves: int = 0  # in a session
-    back_s: dict[Place, float] = field(default_factory=dict)  # from the repair, for all steered players
+    back_s: dict[ZoneIsp, float] = field(default_factory=dict)  # from the repair, for all steered players
     steps: list[Reroute] = field(default_factory=list)
 
-    def reversals(self, place: Place) -> int:
+    def reversals(self, place: ZoneIsp) -> int:
         """How often a zone was given groups of a place again, after it had lost some."""
         held = [
             Counter({target.source: len(target.groups) for target in step.used})
@@ -47,7 +47,7 @@ class Figures:
             reversals += max(0, sum(is_rise for is_rise, _ in groupby(rises)) - 1)
         return reversals
 
-    def moved_share(self, place: Place) -> float:
+    def moved_share(self, place: ZoneIsp) -> float:
         """The largest share of its groups that was away."""
         return max(
             (1 - len(step.staying) / GROUPS_MAX for step in self.steps if step.place == place), default=0

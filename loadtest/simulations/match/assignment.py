@@ -8,7 +8,7 @@ import numpy as np
 from edge.config import AdmissionConfig, MonsoonConfig
 from edge.decide.overload.admission import Priority, load_limit, others_with_capacity
 from edge.decide.overload.policy import DegradationPolicy, RequestInfo, policy_for_level, refusal_reason
-from edge.decide.routing import RouteQuery
+from edge.decide.routing.query import RouteQuery
 from loadtest.simulations.match.cdn import OverflowCdn
 from loadtest.simulations.match.faults import FaultState
 from loadtest.simulations.match.fleet import Fleet, Floats, Ints

@@ -8,7 +8,7 @@ import math
 
 import numpy as np
 
-from edge.decide.routing import RouteQuery
+from edge.decide.routing.query import RouteQuery
 from edge.state.view import ClusterView
 from loadtest.simulations.gossip.viewers import BACKGROUND, EVENT, SESSION_S, Imbalance
 from loadtest.simulations.match.faults import FaultState

@@ -5,8 +5,9 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from edge.config import DnsConfig, RoutingConfig
-from edge.decide.routing import Place, RouteQuery
+from edge.decide.routing.query import RouteQuery
 from edge.decide.routing.zone_choice import ZoneChoice, sum_zones
+from edge.state.places import Place
 from loadtest.simulations.match.routing import ProductionRouter
 from loadtest.simulations.match.run import Run, Setting
 from loadtest.simulations.match.views import RouterView

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from edge.decide.routing import RouteQuery
+from edge.decide.routing.query import RouteQuery
 from loadtest.simulations.match.views import RouterView
 
 

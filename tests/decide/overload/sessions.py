@@ -16,7 +16,8 @@ from edge.decide.overload.admission import (
     others_with_capacity,
     retry_after_s,
 )
-from edge.decide.routing import RouteQuery, route
+from edge.decide.routing.query import RouteQuery
+from edge.decide.routing.table import route
 
 RETRY_S = 10
 LIMIT = load_limit(Priority.LIVE, 1.0)

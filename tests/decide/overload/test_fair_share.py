@@ -8,11 +8,11 @@ import pytest
 from decide.views import view, zone_node
 from edge.decide.orders.event_capacity import check_bitrate
 from edge.decide.overload.fair_share import LOWEST_KBPS, Growth, Offer, fair_kbps
-from edge.decide.routing import Place
 from edge.decide.routing.shards import Shard
 from edge.decide.routing.steering import SteeringPolicy, SteeringTable
 from edge.decide.routing.zone_choice import ZoneChoice, sum_zones
 from edge.model import Load
+from edge.state.places import Place
 from edge.state.reports import Report
 
 

@@ -4,9 +4,11 @@ from dataclasses import replace
 import pytest
 
 from decide.views import node, view
-from edge.decide.routing import PendingViewers, RouteQuery, RoutingPolicy, RoutingTable, route
-from edge.decide.routing.assigned import EXPIRES_S, REPORT_DELAY_S
 from edge.decide.routing.explain import explain
+from edge.decide.routing.policy import RoutingPolicy
+from edge.decide.routing.query import RouteQuery
+from edge.decide.routing.router import EXPIRES_S, REPORT_DELAY_S, PendingViewers
+from edge.decide.routing.table import RoutingTable, route
 from edge.decide.routing.tiers import SLICE_MIN
 from edge.model import Status
 from edge.state.view import Link

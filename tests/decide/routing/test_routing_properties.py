@@ -8,9 +8,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from decide.views import node, view
-from edge.decide.routing import RouteQuery, Router, RoutingPolicy, RoutingTable, route
 from edge.decide.routing.explain import explain
-from edge.decide.routing.policy import IDLE_LOAD
+from edge.decide.routing.policy import IDLE_LOAD, RoutingPolicy
+from edge.decide.routing.query import RouteQuery
+from edge.decide.routing.router import Router
+from edge.decide.routing.table import RoutingTable, route
 from edge.model import Status
 from edge.state.view import Link
 

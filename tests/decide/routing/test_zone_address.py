@@ -5,9 +5,10 @@ import pytest
 from decide import views
 from decide.views import view
 from edge.decide.overload.admission import others_with_capacity
-from edge.decide.routing import RouteQuery, route
+from edge.decide.routing.query import RouteQuery
 from edge.decide.routing.shards import Shard
 from edge.decide.routing.steering import SteeringPolicy, SteeringTable
+from edge.decide.routing.table import route
 from edge.decide.routing.zone_address import own_share, proxy_weight
 from edge.model import ZONE_URL_TAG, Status
 from edge.state.viewers.active import Sampling, Viewers

@@ -9,9 +9,9 @@ from hypothesis import strategies as st
 
 from decide.views import view, zone_node
 from edge.decide.orders.schedule import ScheduledEvent
-from edge.decide.routing import Place
 from edge.decide.routing.zone_choice import ZoneChoice, sum_zones
 from edge.model import Status
+from edge.state.places import Place
 from edge.state.view import Link
 
 PUNE = Place("pune")

@@ -2,11 +2,11 @@
 
 import pytest
 
-from edge.decide.routing import Place
 from edge.decide.viewers import places
 from edge.decide.viewers.places import parse_places
 from edge.decide.viewers.sites import Sites
 from edge.model import ConfigError
+from edge.state.places import Place
 
 TABLE = """\
 # prefix            zone    isp     region

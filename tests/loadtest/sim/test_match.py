@@ -10,7 +10,8 @@ import pytest
 from click.testing import CliRunner
 from msgspec import structs
 
-from edge.decide.routing import RouteQuery, route
+from edge.decide.routing.query import RouteQuery
+from edge.decide.routing.table import route
 from edge.demo.cities import CITIES
 from edge.model import Load, Status
 from edge.state.reports import Report

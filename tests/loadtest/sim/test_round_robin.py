@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 
 from decide.views import node, view
-from edge.decide.routing import RouteQuery
+from edge.decide.routing.query import RouteQuery
 from edge.model import Status
 from loadtest.load.scenario.load import load
 from loadtest.simulations.match.command import create_setting

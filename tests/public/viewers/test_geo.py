@@ -7,7 +7,6 @@ import pytest
 
 from cache.fake_origin import received
 from edge.config import RoutingConfig
-from edge.decide.routing import Place
 from edge.decide.viewers.sites import Sites
 from edge.http.services import ServiceIndex
 from edge.model import ConfigError
@@ -17,6 +16,7 @@ from edge.public.parser import RequestParser
 from edge.public.viewers import geo
 from edge.public.viewers.geo import Locator, PlacesFile
 from edge.public.viewers.proxies import Proxies
+from edge.state.places import Place
 from wait import until
 
 VIEWER, INGRESS, BEHIND_IT = "203.0.113.7", "10.0.0.9", "10.0.0.8"

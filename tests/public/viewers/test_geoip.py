@@ -5,11 +5,11 @@ import gzip
 import pytest
 
 from edge.config import RoutingConfig
-from edge.decide.routing import Place
 from edge.decide.viewers.sites import Sites
 from edge.model import ConfigError, Member, Status
 from edge.public.viewers import geoip
 from edge.public.viewers.geo import Locator
+from edge.state.places import Place
 from geoip import city, country, provider, write_database
 
 THANE, AGRA, FIJI = "203.0.113.7", "198.51.100.7", "192.0.2.7"
