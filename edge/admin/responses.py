@@ -8,7 +8,7 @@ from msgspec import Meta
 
 from edge.admin.audit import AuditEntry
 from edge.admin.view_json import SeenEvent
-from edge.decide.orders.overrides import LEVEL_MAX
+from edge.decide.overload.override import LEVEL_MAX
 
 Object = dict[str, Any]  # not described further
 Count = Annotated[int, Meta(ge=0)]

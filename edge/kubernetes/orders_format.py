@@ -7,8 +7,8 @@ import msgspec
 from msgspec import Struct
 
 from edge.decide.orders import cdn_changes, origin_changes
-from edge.decide.orders import overrides as override
 from edge.decide.orders import schedule as scheduled
+from edge.decide.overload import override
 from edge.model import Durable, EventKind
 from edge.state.orders.revocations import Id, Revocation
 

@@ -11,7 +11,7 @@ from edge.net.tls import PublicTls
 from edge.node.member_queries import MemberQueries
 from edge.public.admission import Sessions
 from edge.public.editor import CAPPED, Editor
-from edge.public.overload.audience import Audience
+from edge.public.overload.protection import Audience
 from edge.public.port.connections import ViewerConnections
 from edge.public.routing.redirects import Routes
 from edge.public.routing.steering import FORMATS, SteeringApi

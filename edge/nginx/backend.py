@@ -15,7 +15,7 @@ from edge.cache.purge import Purge
 from edge.cache.tiers import Tier
 from edge.config import Config
 from edge.config.protection import Protection
-from edge.decide.overload.capacity import Strain
+from edge.decide.overload.judge import Strain
 from edge.gossip import GossipNode
 from edge.http.observer import Observer
 from edge.http.request import Request
@@ -47,7 +47,7 @@ from edge.nginx.workers.snapshots import Snapshots
 from edge.nginx.workers.totals import Totals
 from edge.nginx.workers.volume import Volume
 from edge.public.authorization import Authorizer
-from edge.public.overload.audience import Audience
+from edge.public.overload.protection import Audience
 from edge.public.playlists.session_start import Admit
 from edge.public.port.front import Decider, Forwarding
 from edge.public.viewers.health import Survey

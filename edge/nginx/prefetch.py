@@ -15,7 +15,7 @@ from edge.cache.segment_names import PATTERNS_MAX
 from edge.http.keys import path_of
 from edge.http_client import create_client
 from edge.state.bounded import BoundedDict
-from edge.state.decaying_sum import DecayingSum
+from edge.state.smoothing import DecayingSum
 
 WAIT_S = 0.2  # a playlist is delayed by at most this time
 _FETCH_MAX_S = 5.0

@@ -16,7 +16,7 @@ from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.status import StubStatus
 from edge.nginx.tickets import TicketFiles
 from edge.public.authorization import Authorizer
-from edge.public.overload.audience import Audience
+from edge.public.overload.protection import Audience
 
 log = logging.getLogger(__name__)
 

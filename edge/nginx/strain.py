@@ -11,7 +11,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from edge.decide.overload.capacity import PROCESSOR_SAFE, Strain
+from edge.decide.overload.judge import PROCESSOR_SAFE, Strain
 from edge.net.machine import cores_limit, quota_cores
 from edge.net.processor import ProcessorMeter, Reading, Times, read_processes
 from edge.nginx.shared_folder import SharedFolder

@@ -50,8 +50,8 @@ from edge.public.admission import Sessions
 from edge.public.authorization import Authorizer
 from edge.public.editor import Editor
 from edge.public.origins.peers import FillSources, PeerAuth
-from edge.public.overload.audience import Audience
 from edge.public.overload.caps import CapEnforcer
+from edge.public.overload.protection import Audience
 from edge.public.parser import RequestParser
 from edge.public.port.front import FrontCache
 from edge.public.routing.cdns import CdnRedirects

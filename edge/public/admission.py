@@ -43,8 +43,8 @@ from edge.http.keys import without_directives
 from edge.http.request import Request, client_name
 from edge.http.response import FULL, Lease, Response, add_to, count, text_response
 from edge.net.text import printable
-from edge.public.overload.audience import Audience
 from edge.public.overload.caps import CapEnforcer
+from edge.public.overload.protection import Audience
 from edge.public.playlists.session_start import Admission, SessionStart
 from edge.public.routing.cdns import CdnAnswer, CdnRedirects
 from edge.public.routing.redirects import FindCdn, Routes, mark_as_moved, place_in_query, was_just_moved

@@ -15,7 +15,6 @@ from msgspec import Struct
 
 from edge.cache.base import NodeCache
 from edge.cache.segment_names import PATTERNS_MAX
-from edge.decide.overload.session_rate import SessionQueue
 from edge.http.keys import CacheKey, Kind, without_directives
 from edge.http.marks import ROUTE_PATH
 from edge.http.request import QUESTION_PREFIX, READ_METHODS, READY_PATH, STEERING_PREFIX, Client, Request
@@ -27,6 +26,7 @@ from edge.public.routing.shards import is_reload
 from edge.public.routing.sticky import keeps_viewers
 from edge.public.viewers.echo import ECHO_PATH
 from edge.state.bounded import BoundedDict
+from edge.state.overload.session_queue import SessionQueue
 from edge.state.view import ClusterView
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it

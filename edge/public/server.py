@@ -20,7 +20,6 @@ from aiohttp import web
 
 from edge.cache.base import NodeCache
 from edge.cache.cache import EdgeCache
-from edge.decide.overload.session_rate import SessionQueue
 from edge.http import cors
 from edge.http.body import Body
 from edge.http.keys import BadTargetError, Kind
@@ -47,6 +46,7 @@ from edge.public.viewers.echo import ECHO_PATH, EchoApi, with_connection
 from edge.public.viewers.finished import Finished
 from edge.public.viewers.health import HealthMeter
 from edge.public.viewers.request_log import RequestLog
+from edge.state.overload.session_queue import SessionQueue
 from edge.state.overload.traffic import Traffic
 
 PURGE = "PURGE"

@@ -14,7 +14,7 @@ from edge.http.keys import Kind, without_directives
 from edge.http.request import Request
 from edge.http.response import DEGRADED, Lease, Response, add_to, count, text_response
 from edge.public.admission import Sessions
-from edge.public.overload.audience import Audience
+from edge.public.overload.protection import Audience
 from edge.public.routing.cdns import CdnRedirects
 from edge.state.overload.traffic import Traffic
 

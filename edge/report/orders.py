@@ -3,7 +3,7 @@
 from collections.abc import Callable
 
 from edge.decide.orders import cdn_changes, origin_changes
-from edge.decide.orders import overrides as override
+from edge.decide.overload import override
 from edge.gossip import GossipNode
 from edge.model import PURGE_BATCH_MAX, Durable, EventKind
 from edge.node.orders import signing_key_orders

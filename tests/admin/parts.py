@@ -54,8 +54,8 @@ from edge.node.services import Services
 from edge.node.viewers.shared_tokens import SharedTokens
 from edge.public.admission import Sessions
 from edge.public.origins.peers import PeerAuth
-from edge.public.overload.audience import Audience
 from edge.public.overload.caps import CapEnforcer
+from edge.public.overload.protection import Audience
 from edge.public.routing.redirects import Routes
 from edge.public.shedding import LoadShedder
 from edge.public.viewers.geo import Locator

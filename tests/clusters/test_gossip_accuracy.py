@@ -11,7 +11,7 @@ import pytest
 
 from cluster import reserve_address
 from edge.model import Address
-from edge.state.decaying_sum import RATE_TAU_S
+from edge.state.smoothing import RATE_TAU_S
 from edge.wire.compress import Compressor
 from edge.wire.errors import DecodeError
 from edge.wire.frame import DATAGRAM_MAX_BYTES, Decryptor

@@ -9,7 +9,7 @@ from cache.fake_origin import MEDIA_PLAYLIST, SEGMENT
 from conformance.conftest import BACKENDS
 from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
-from edge.decide.overload.capacity import Strain
+from edge.decide.overload.judge import Strain
 from nginx.site import reported, viewers_of
 from nginx.test_faults import signing
 from public.signing.signer import Signer

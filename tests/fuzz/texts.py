@@ -9,8 +9,8 @@ from edge.config.s3_keys import parse_s3_keys
 from edge.config.services import parse_services
 from edge.decide.orders import announced as schedule
 from edge.decide.orders import cdn_changes, origin_changes
-from edge.decide.orders import overrides as override
 from edge.decide.orders import schedule as scheduled
+from edge.decide.overload import override
 from edge.decide.viewers.places import parse_places
 from edge.http.cmcd import SESSION_MAX, cmcd_argument, parse, session_id
 from edge.model import ConfigError, Durable, EventKind

@@ -9,7 +9,7 @@ import pytest
 from cache.fake_origin import PLAYLIST, SEGMENT
 from edge.nginx import access_log
 from edge.nginx.cache_files import VolumeUsage
-from edge.state.decaying_sum import RATE_TAU_S
+from edge.state.smoothing import RATE_TAU_S
 from edge.wire.peer_auth import HEADER
 from http_client import metric_lines
 from needs import needs

@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from edge.config.sizing import NginxSizing
-from edge.decide.overload.capacity import Strain
+from edge.decide.overload.judge import Strain
 from edge.net.machine import cores_limit
 from edge.net.processor import ProcessorMeter, Usage, read_processes
 from edge.nginx.shared_folder import SharedFolder

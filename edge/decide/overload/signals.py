@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from enum import Enum
 
-from edge.decide.orders.overrides import Override
+from edge.decide.overload.override import Override
 from edge.state.view import ClusterView
 
 

@@ -31,7 +31,7 @@ from edge.nginx.workers.messages import (
     TrackLinks,
 )
 from edge.nginx.workers.pool import WorkerPool
-from edge.state.decaying_sum import DecayingSum
+from edge.state.smoothing import DecayingSum
 
 _PREWARM_MAX_S = 600.0
 _EQUAL_SHARE = 0.5  # of the memory is divided equally, and the rest by the bytes that each worker fills

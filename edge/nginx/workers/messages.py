@@ -20,7 +20,6 @@ from edge.config.services import ServiceTable
 from edge.config.signing import KeysFile
 from edge.decide.origins.sightings import Stuck
 from edge.decide.origins.stream_checks import StreamCheck
-from edge.decide.overload.session_rate import Arrivals
 from edge.decide.viewers.sites import Sites
 from edge.http.observer import Observer
 from edge.http.request import Request
@@ -36,6 +35,7 @@ from edge.public.overload.ladders import Ladder
 from edge.public.playlists.session_start import Admission, SessionStart
 from edge.public.playlists.uri_tokens import UriTokens
 from edge.public.viewers.health import Survey
+from edge.state.overload.session_queue import Arrivals
 from edge.state.overload.traffic import Batch
 from edge.state.places import Place
 from edge.state.view import ClusterView

@@ -14,9 +14,9 @@ from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.messages import CacheUsage, Rules, Snapshot
 from edge.public.authorization import Authorizer
 from edge.public.gate import GateSnapshot
-from edge.public.overload.audience import Audience
 from edge.public.overload.caps import ZoneCaps
 from edge.public.overload.ladders import Ladder, VariantIndex
+from edge.public.overload.protection import Audience
 from edge.public.viewers.geo import Locator
 from edge.state.view import ClusterView
 

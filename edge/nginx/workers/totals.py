@@ -14,10 +14,10 @@ from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.counts import Counts, add_by_label
 from edge.nginx.workers.messages import Report, Watched
 from edge.public.authorization import Authorizer
-from edge.public.overload.audience import Audience
+from edge.public.overload.protection import Audience
 from edge.state.bounded import BoundedDict
-from edge.state.decaying_sum import DecayingSum
 from edge.state.overload.traffic import Traffic
+from edge.state.smoothing import DecayingSum
 
 _LEASES_MAX = 16_384
 # From so many requests a second for media that follow another one, these are spread over all workers for a while.

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from msgspec.structs import replace
 
-from edge.decide.overload.session_rate import SessionQueue
 from edge.http.node_urls import NodeUrls
 from edge.model import ConfigError
 from edge.net.children import receive_message
@@ -59,6 +58,7 @@ from edge.public.viewers.geo import Locator
 from edge.public.viewers.proxies import Proxies
 from edge.public.viewers.quality import SAMPLES_PER_S, Sampler
 from edge.public.viewers.request_log import RequestLog
+from edge.state.overload.session_queue import SessionQueue
 from edge.state.overload.traffic import Batch
 from edge.state.viewers.active import Sampling
 

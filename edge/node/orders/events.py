@@ -133,7 +133,7 @@ class DurableEvents:
         return self._create(EventKind.USER, fields["key"], fields.get("body", ""), ttl_s)
 
     def create_override(self, key: str, body: str, ttl_s: int) -> dict[str, Any]:
-        """Create an override of a setting: a degradation level (`edge.decide.orders.overrides`) or an origin.
+        """Create an override of a setting: a degradation level (`edge.decide.overload.override`) or an origin.
 
         Raises:
             EventRejectedError: the event log is full.

@@ -15,14 +15,14 @@ from typing import Any
 
 from edge.cache.base import NodeCache
 from edge.config import MonsoonConfig
-from edge.decide.orders.overrides import (
+from edge.decide.overload.level import Mode, Monsoon, Transition
+from edge.decide.overload.override import (
     KEY_PREFIX,
     Override,
     active_override,
     create_override,
     parse_override,
 )
-from edge.decide.overload.level import Mode, Monsoon, Transition
 from edge.decide.overload.policy import policy_for_level
 from edge.decide.overload.shortages import (
     Kind,

@@ -6,13 +6,13 @@ import time
 from collections.abc import Callable
 
 from edge.cache.base import NodeCache
-from edge.decide.overload.capacity import Strain
+from edge.decide.overload.judge import Strain
 from edge.gossip import GossipNode
 from edge.net.lag import LagMeter
 from edge.net.machine import cores_limit
 from edge.net.processor import ProcessorMeter, read_processes
 from edge.node.overload.monsoon import MonsoonRunner
-from edge.public.overload.audience import Audience
+from edge.public.overload.protection import Audience
 from edge.public.port.front import FrontCache
 from edge.state.overload.traffic import Traffic, Vitals
 

@@ -16,8 +16,8 @@ from edge.gossip import GossipNode
 from edge.http.keys import path_of
 from edge.model import NO_HEALTH, PATH_MAX_BYTES, STUCK_STREAMS_TOLD, CappedViewers, PathQuality, ViewerHealth
 from edge.node.viewers.census import CensusTaker
-from edge.public.overload.audience import Audience
 from edge.public.overload.ladders import VariantIndex
+from edge.public.overload.protection import Audience
 from edge.public.port.front import FrontCache
 from edge.public.routing.steering_reports import RerouteReports
 from edge.public.viewers.health import SURVEY_EVERY_S, HealthMeter, Survey, add_surveys

@@ -14,7 +14,7 @@ import msgspec
 from edge.decide.routing.zone_address import own_share, sharing_address
 from edge.gossip import GossipNode
 from edge.node.member_queries import MemberQueries
-from edge.public.overload.audience import Audience
+from edge.public.overload.protection import Audience
 from edge.public.port.front import FrontCache
 from edge.state.overload.traffic import Traffic
 from edge.state.viewers.active import SAMPLE_SIZE, Sampling, ViewerSample

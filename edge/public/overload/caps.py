@@ -16,9 +16,9 @@ from edge.http.keys import Kind, without_directives
 from edge.http.request import Client, Request
 from edge.http.response import Lease, Response, StoredResponse, count, text_response
 from edge.playlists.parse import PLAYLISTS
-from edge.public.overload.audience import Audience
 from edge.public.overload.ladders import VariantIndex
 from edge.public.overload.pacing import Pacer
+from edge.public.overload.protection import Audience
 
 CMSD = "CMSD-Dynamic"
 UNLIMITED_KBPS = 1_000_000  # ends a cap. A field without `mb` would do for Shaka Player, but not for dash.js.

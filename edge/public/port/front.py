@@ -5,7 +5,7 @@ from typing import NamedTuple, Protocol
 
 from edge.cache.backend import Backend
 from edge.config.protection import Protection
-from edge.decide.overload.capacity import Strain
+from edge.decide.overload.judge import Strain
 from edge.http.request import Request
 from edge.http.response import Response
 from edge.public.gate import GateSnapshot, Question

@@ -8,8 +8,8 @@ from itertools import islice
 
 from edge.model import PATH_MAX_BYTES, TOP_SEGMENTS, Demand, HotSegment, Load, TopSegments
 from edge.state.bounded import BoundedDict
-from edge.state.decaying_sum import RATE_TAU_S, DecayingSum
 from edge.state.reports import round_to_two_digits
+from edge.state.smoothing import RATE_TAU_S, DecayingSum
 from edge.state.viewers.active import Sampling, Viewers, ViewerSample
 from edge.state.viewers.players import UNKNOWN_OBJECT, StreamObject
 from edge.state.viewers.sent_bytes import SentBytes

@@ -17,8 +17,8 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from edge.state.decaying_sum import DecayingSum
 from edge.state.networks import client_network
+from edge.state.smoothing import DecayingSum
 from edge.state.viewers.counts import Client, Count, Selection, checksum_of, hash_of
 from edge.state.viewers.players import UNKNOWN_OBJECT, SegmentCopies, StreamObject, Track
 from edge.state.viewers.usage import OTHER

@@ -6,8 +6,8 @@ import numpy as np
 
 from edge.config import MonsoonConfig
 from edge.decide.overload.bandwidth_cap import CapacityCap, Usage
-from edge.decide.overload.capacity import REFUSING_DIGITS, SafeLoad
 from edge.decide.overload.fair_share import Growth, Offer, fair_kbps
+from edge.decide.overload.judge import REFUSING_DIGITS, SafeLoad
 from edge.model import Load
 from loadtest.load.scenario.curve import kbps_per_viewer
 from loadtest.load.scenario.schema import Audience

@@ -10,8 +10,8 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from edge.config import MonsoonConfig
-from edge.decide.orders.overrides import Override, create_override
 from edge.decide.overload.level import Mode, Monsoon
+from edge.decide.overload.override import Override, create_override
 from edge.decide.overload.signals import LocalSignals, Signals, collect_signals
 from edge.state.view import ClusterView
 from loadtest.simulations.match.faults import Faults, FaultState

@@ -14,7 +14,7 @@ from edge.decide.overload.admission import (
     others_with_capacity,
     retry_after_s,
 )
-from edge.decide.overload.capacity import MeasuredCapacity, NodeLimits, SafeLoad, Strain, compute_safe_load
+from edge.decide.overload.judge import MeasuredCapacity, NodeLimits, SafeLoad, Strain, compute_safe_load
 from edge.model import Load, Status
 
 HOUR_S = 60  # one hour of a match takes a minute in the simulation

@@ -6,8 +6,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edge.config import MonsoonConfig
-from edge.decide.orders.overrides import Override
 from edge.decide.overload.level import RISE_DELAY_S, Mode, Monsoon, State
+from edge.decide.overload.override import Override
 from edge.decide.overload.signals import Side, Signals
 
 CONFIG = MonsoonConfig()

@@ -6,8 +6,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edge.model import HotSegment
-from edge.state.decaying_sum import RATE_TAU_S, DecayingSum
 from edge.state.overload.traffic import HotSegments, Traffic, Vitals, health
+from edge.state.smoothing import RATE_TAU_S, DecayingSum
 from edge.state.viewers.active import VIEWER_TTL_S
 
 HEALTHY = Vitals(capacity=100, lag_s=0.0, fill_failures=0.0, draining=False)

@@ -8,7 +8,7 @@ Each process that serves viewers has a `SessionQueue` with a share of that rate.
 import math
 from typing import NamedTuple
 
-from edge.decide.overload.capacity import FEW_VIEWERS, Strain
+from edge.decide.overload.judge import FEW_VIEWERS, Strain
 from edge.state.token_bucket import TokenBucket
 
 PROCESSOR_MAX = 0.9  # share of the time, for running and new sessions together

@@ -8,7 +8,8 @@ from msgspec.structs import replace
 
 from edge.config import Config
 from edge.decide.overload.bandwidth_cap import CapacityCap, Usage
-from edge.decide.overload.capacity import (
+from edge.decide.overload.fair_share import LOWEST_KBPS, Growth, fair_kbps, loads_with_bandwidth
+from edge.decide.overload.judge import (
     REFUSING_DIGITS,
     MeasuredCapacity,
     NodeLimits,
@@ -17,13 +18,12 @@ from edge.decide.overload.capacity import (
     compute_safe_load,
     work_in_viewers,
 )
-from edge.decide.overload.fair_share import LOWEST_KBPS, Growth, fair_kbps, loads_with_bandwidth
 from edge.decide.overload.policy import REFUSALS, DegradationPolicy
-from edge.decide.overload.session_rate import SessionQueue, SessionRate
 from edge.http.request import Request
 from edge.model import Load
 from edge.public.viewers.quality import QualityMonitor
 from edge.state.overload.session_bitrates import SessionBitrates
+from edge.state.overload.session_queue import SessionQueue, SessionRate
 from edge.state.view import ClusterView
 
 log = logging.getLogger(__name__)

@@ -2,7 +2,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edge.decide.orders.overrides import LEVEL_MAX, Override, active_override, create_override, parse_override
+from edge.decide.overload.override import (
+    LEVEL_MAX,
+    Override,
+    active_override,
+    create_override,
+    parse_override,
+)
 from edge.model import ConfigError, Durable, EventKind
 
 NOW = 1_800_000_000_000
