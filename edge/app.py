@@ -26,7 +26,7 @@ from edge.admin.view_json import served_json, streams_json, view_json
 from edge.admin.viewers_json import viewers_json
 from edge.config import Config
 from edge.config.sizing import capacity_warning
-from edge.decide.orders.schedule import ScheduledEvent, parse_event
+from edge.decide.orders.table import CDN_CHANGES, ORIGIN_CHANGES, ORIGIN_CHOICES, SCHEDULED_EVENTS
 from edge.dns.explain import explain
 from edge.dns.supervisor import NameServer
 from edge.gossip import GossipNode
@@ -52,9 +52,8 @@ from edge.node.joining import PATIENCE_S, Joining
 from edge.node.listeners import bind_sockets, create_member, public_address
 from edge.node.orders.cdn_purges import CdnPurges
 from edge.node.orders.event_handlers import EventHandlers
-from edge.node.orders.events import DurableEvents
+from edge.node.orders.events import DurableEvents, HasEffect
 from edge.node.orders.keyring import KeyringManager
-from edge.node.orders.operator_changes import OperatorChanges
 from edge.node.orders.purges import PurgeRunner
 from edge.node.orders.revocations import Revoker
 from edge.node.orders.schedule import Schedule
@@ -90,8 +89,8 @@ CLOSE_S = 2.0  # for requests in flight at the end, or `node.drain_s` if that is
 class Node:
     """One node.
 
-    The callbacks `_on_event`, `_on_gossip` and `_on_seeds` connect parts that need each other. They are called only
-    while the node runs, when all parts exist.
+    Each part gets what it needs when it is built. Where two parts need each other, the first gets a function that
+    looks the second up. Such functions are called only while the node runs, when all parts exist.
 
     Args:
         config: all settings.
@@ -115,217 +114,210 @@ class Node:
         self._clock = SystemClock(wall)
         self._tasks = TaskSupervisor()
         self._history = EventHistory()
+        self._lag = LagMeter()
         self._name_conflict = asyncio.Event()
         self._former_peers: list[Address] = []
-        with ExitStack() as undo:
-            self._sockets = bind_sockets(config, undo)
-            self.member = create_member(config, self._sockets)
+        on_event = self._on_event
+        with ExitStack() as undo:  # closes the sockets if a part cannot be built
+            # Ports and gossip
+            sockets = self._sockets = bind_sockets(config, undo)
+            self.member = create_member(config, sockets)
             self._admin = AdminPort(config.admin)
-            peer_tls = self._peer_tls = ClientTls()
-            self._tls = PublicTls(config.public, peer_tls)
+            self._peer_tls = ClientTls()
+            self._tls = PublicTls(config.public, self._peer_tls)
             self._tracing = _create_tracing(config) if config.tracing.enabled else None
-            self._set_up_gossip(config)
+            identity = create_identity(config, self.member, self._clock.offset_s)
+            rng = random.Random(secrets.randbits(64))
+            gossip = self.gossip = GossipNode(identity, config.gossip, rng, self._started_at)
+            self._transport = GossipTransport(gossip, sockets.gossip, on_event, self._on_gossip)
+            send = self._transport.pump
+            self._backup = BackupSocket(gossip.backup, sockets.backup, send)
+            self._bulk = BulkClient(gossip, time.monotonic, send, self._admin.peers)
+            seeds = [Address.parse(seed, "gossip.seeds") for seed in config.gossip.seeds]
+            self._discovery = Discovery(seeds, self._on_seeds, config.gossip.reseed_s, self._lacks_members)
 
-            observer = self._tracing or NO_OBSERVER
-            self.zones = CurrentZones(config, self.gossip.view, self._near_events)
-            serving = self.serving = Serving(
-                Surroundings(config, self.gossip, self._tls, peer_tls, observer, self._on_event, self.zones)
+            # The parts that serve viewers
+            self.zones = CurrentZones(config, gossip.view, lambda: self.schedule.near(self.schedule.lead_s))
+            surroundings = Surroundings(
+                config=config,
+                gossip=gossip,
+                tls=self._tls,
+                peer_tls=self._peer_tls,
+                observer=self._tracing or NO_OBSERVER,
+                on_event=on_event,
+                zones=self.zones,
+                not_ready=self._takes_no_viewers,
+                purge=lambda request, path: PurgeMethod(self.events, self._admin.authorizer).handle(
+                    request, path
+                ),
             )
+            serving = self.serving = Serving(surroundings)
             self.cache = serving.cache
             self.backend = serving.backend
             self.traffic = serving.traffic
             self.services = serving.services
             self.cdns = serving.cdns
-            self._viewer_connections = self._create_viewer_connections()
-            self._origins = OriginMonitor(self.cache.origins, config.origin, self._on_event)
-            self.events = self._create_events()
-            self.streams = StreamMonitor(
-                self.cache, self.gossip, self.events, config.gossip.events_max, self._on_event
-            )
-            self.rerouter = Rerouter(config, self.gossip, serving, self.events, self._on_event)
-            self.revoker = Revoker(
-                serving.revocations, self.events, serving.queries, lambda: serving.services.table
-            )
-            self._event_handlers = EventHandlers(config.node.event_handlers, self.events)
-            self._origin_registry = self._create_origin_registry()
-            self._cdn_registry = CdnRegistry(
-                self.gossip, self.events, self.cdns, lambda: self.serving.services.protection
-            )
-            purge = PurgeMethod(self.events, self._admin.authorizer).handle
-            self._server = serving.create_server(purge, self._takes_no_viewers)
+            self._server = serving.server
+            if serving.front:  # it ends TLS, and has all connections
+                self._viewer_connections = ViewerConnections(lambda: None, lambda _: True)
+            else:
+                if warning := capacity_warning(config, read_machine()):
+                    log.warning("%s", warning)
+                self._viewer_connections = ViewerConnections(
+                    lambda: self._tls.server, serving.proxies.is_trusted, idle_timeout_s(config)
+                )
 
-            self._lag = LagMeter()
-            self._set_up_keys()
-            self.schedule = self._create_schedule()
-            self.recorder = Recorder(config, self.gossip, serving, self.events, self.schedule)
+            # Orders
+            self.store = OrderStore(config, gossip, serving.revocations, on_event)
+            self.cdn_purges = CdnPurges(gossip, self.cdns, send)
+            purged = self._tracing.wrap_purges(self.backend) if self._tracing else self.backend
+            self._purges = PurgeRunner(gossip, purged, self.store, send, self._count_order)
+            events = self.events = DurableEvents(
+                gossip,
+                self._purges,
+                self.cdn_purges,
+                self.store,
+                send,
+                target_of=serving.target_of,
+                save_elsewhere=kubernetes.save_orders if kubernetes else None,
+            )
+            self.revoker = Revoker(serving.revocations, events, serving.queries, lambda: self.services.table)
+            self._event_handlers = EventHandlers(config.node.event_handlers, events)
+            self._keys = KeyringManager(gossip, config, events, on_event)
+            self._signing_keys = SigningKeys(
+                gossip,
+                events,
+                on_event,
+                guard=serving.signing,
+                front=serving.front,
+                tokens=self.traffic.tokens,
+            )
+            self.schedule: Schedule = Schedule(
+                config.schedule,
+                config.prewarm.events,
+                view=gossip.view,
+                events=events,
+                wall=self._clock.wall_s,
+                speed_up_gossip=lambda: gossip.hasten(time.monotonic()),
+                on_event=on_event,
+            )
+            self._joining = Joining(
+                gossip=gossip,
+                serving=serving,
+                revoker=self.revoker,
+                signing_keys=self._signing_keys,
+                store=self.store,
+                seeds=self._seed_states,
+                lacks_orders=lambda: kubernetes is not None and kubernetes.lacks_orders,
+            )
+
+            # Origins
+            self._origins = OriginMonitor(self.cache.origins, config.origin, on_event)
+            self.streams = StreamMonitor(self.cache, gossip, events, config.gossip.events_max, on_event)
+            self._origin_registry = OriginRegistry(
+                events,
+                self.services,
+                self.cache.origins.configured,
+                self._origins.status,
+                streams=self.streams,
+            )
+            self.prewarm = Prewarmer(
+                config,
+                view=gossip.view,
+                cache=self.cache,
+                backend=self.backend,
+                overload=serving.overload,
+                events=events,
+                queries=serving.queries,
+                schedule=self.schedule,
+            )
+
+            # Routing
+            self.rerouter = Rerouter(config, gossip, serving, events, on_event)
+            self._cdn_registry = CdnRegistry(events, self.cdns, lambda: self.services.protection)
+            self.name_server = None
+            if sockets.dns:
+                self.name_server = NameServer(
+                    config,
+                    sockets.dns,
+                    self.zones,
+                    serving.routes.locator,
+                    lambda: not self._joining.problem,
+                    reroutes=serving.reroutes,
+                )
+
+            # Overload
+            self.monsoon = MonsoonRunner(
+                config.monsoon,
+                node=gossip,
+                cache=self.cache,
+                overload=serving.overload,
+                scheduled_growth=self.schedule.growth_per_s,
+                lag=self._lag,
+                events=events,
+                on_event=on_event,
+                kubernetes=kubernetes,
+            )
+            self._publisher = LoadPublisher(
+                node=gossip,
+                overload=serving.overload,
+                cache=self.cache,
+                lag=self._lag,
+                front=serving.front,
+                monsoon=self.monsoon,
+                pump=send,
+                has_started=lambda: (
+                    self._purges.is_current and not (self._joining.problem or self._is_delayed())
+                ),
+            )
+
+            # What operators see
+            self.recorder = Recorder(config, gossip, serving, events, self.schedule)
             serving.census.on_usage = self.recorder.add_usage
             self.reports = ReportCollector(
-                config.node.cluster, self.gossip, serving.queries, self.recorder, self.schedule
+                config.node.cluster, gossip, serving.queries, self.recorder, self.schedule
             )
-            self.far_events = OperatorChanges(self.gossip, self.events, parse_event, self.schedule.is_far)
-            self.prewarm = self._create_prewarmer()
-            self.monsoon = self._create_monsoon()
-            self._publisher = self._create_publisher()
-            self.name_server = self._create_name_server()
-            self._collector = self._create_collector()
+            sources = MetricSources(
+                cluster=self.config.node.cluster,
+                streams_max=self.config.admin.metrics_streams_max,
+                node=self.gossip,
+                transport=self._transport,
+                backup=self._backup,
+                discovery=self._discovery,
+                serving=self.serving,
+                viewer_connections=self._viewer_connections,
+                lag=self._lag,
+                monsoon=self.monsoon,
+                prewarm=self.prewarm,
+                schedule=self.schedule,
+                cdn_purges=self.cdn_purges,
+                tls=self._tls,
+                tracing=self._tracing,
+                admin=self._admin,
+                events=self.events,
+                store=self.store,
+                records=self.recorder.store,
+                streams=self.streams,
+                rerouter=self.rerouter,
+                event_handlers=self._event_handlers,
+                keys=self._keys,
+                tasks=self._tasks,
+                zones=self.zones,
+                name_server=self.name_server,
+                kubernetes=self._kubernetes,
+            )
+            self._collector = NodeCollector(sources)
             undo.pop_all()
 
-    def _set_up_gossip(self, config: Config) -> None:
-        identity = create_identity(config, self.member, self._clock.offset_s)
-        rng = random.Random(secrets.randbits(64))
-        self.gossip = GossipNode(identity, config.gossip, rng, self._started_at)
-        self._transport = GossipTransport(self.gossip, self._sockets.gossip, self._on_event, self._on_gossip)
-        send = self._transport.pump
-        self._backup = BackupSocket(self.gossip.backup, self._sockets.backup, send)
-        self._bulk = BulkClient(self.gossip, time.monotonic, send, self._admin.peers)
-        seeds = [Address.parse(seed, "gossip.seeds") for seed in config.gossip.seeds]
-        self._discovery = Discovery(seeds, self._on_seeds, config.gossip.reseed_s, self._lacks_members)
-
-    def _set_up_keys(self) -> None:
-        self._keys = KeyringManager(self.gossip, self.config, self.events, self._on_event)
-        self._signing_keys = SigningKeys(self.gossip, self.serving, self.events, self._on_event)
-        self._joining = Joining(
-            gossip=self.gossip,
-            serving=self.serving,
-            revoker=self.revoker,
-            signing_keys=self._signing_keys,
-            store=self.store,
-            seeds=self._seed_states,
-            lacks_orders=lambda: self._kubernetes is not None and self._kubernetes.lacks_orders,
-        )
-
-    def _create_viewer_connections(self) -> ViewerConnections:
-        if self.serving.front:  # it ends TLS, and has all connections
-            return ViewerConnections(lambda: None, lambda _: True)
-        if warning := capacity_warning(self.config, read_machine()):
-            log.warning("%s", warning)
-        return ViewerConnections(
-            lambda: self._tls.server, self.serving.proxies.is_trusted, idle_timeout_s(self.config)
-        )
-
-    def _create_events(self) -> DurableEvents:
-        gossip = self.gossip
-        send = self._transport.pump
-        kubernetes = self._kubernetes
-        self.store = OrderStore(self.config, gossip, self.serving.revocations, self._on_event)
-        self.cdn_purges = CdnPurges(gossip, self.cdns, send)
-        cache = self._tracing.wrap_purges(self.backend) if self._tracing else self.backend
-        self._purges = PurgeRunner(gossip, cache, self.store, send)
-        elsewhere = kubernetes.save_orders if kubernetes else None
-        return DurableEvents(
-            gossip,
-            self._purges,
-            self.cdn_purges,
-            self.store,
-            send,
-            target_of=self.serving.target_of,
-            save_elsewhere=elsewhere,
-        )
-
-    def _create_origin_registry(self) -> OriginRegistry:
-        configured = self.cache.origins.configured
-        status = self._origins.status
-        return OriginRegistry(
-            self.gossip, self.events, self.services, configured, status, streams=self.streams
-        )
-
-    def _create_schedule(self) -> Schedule:
-        return Schedule(
-            self.config.schedule,
-            view=self.gossip.view,
-            events=self.events,
-            wall=self._clock.wall_s,
-            speed_up_gossip=lambda: self.gossip.hasten(time.monotonic()),
-            on_event=self._on_event,
-        )
-
-    def _create_prewarmer(self) -> Prewarmer:
-        return Prewarmer(
-            self.config,
-            view=self.gossip.view,
-            cache=self.cache,
-            backend=self.backend,
-            traffic=self.traffic,
-            policy=lambda: self.serving.audience.policy,
-            is_behind=lambda: self.serving.audience.session_rate.is_behind,
-            events=self.events,
-            queries=self.serving.queries,
-            schedule=self.schedule,
-            wall=self._clock.wall_s,
-        )
-
-    def _create_monsoon(self) -> MonsoonRunner:
-        return MonsoonRunner(
-            self.config.monsoon,
-            node=self.gossip,
-            cache=self.cache,
-            load_shedder=self.serving.load_shedder,
-            has_lower=self.serving.caps.ladders.has_lower,
-            scheduled_growth=self.schedule.growth_per_s,
-            lag=self._lag,
-            events=self.events,
-            on_event=self._on_event,
-            kubernetes=self._kubernetes,
-        )
-
-    def _create_publisher(self) -> LoadPublisher:
-        return LoadPublisher(
-            self.config.node.capacity,
-            node=self.gossip,
-            traffic=self.traffic,
-            lag=self._lag,
-            cache=self.cache,
-            front=self.serving.front,
-            monsoon=self.monsoon,
-            audience=self.serving.audience,
-            pump=self._transport.pump,
-            has_started=lambda: self._purges.is_current and not (self._joining.problem or self._is_delayed()),
-        )
-
-    def _create_name_server(self) -> NameServer | None:
-        if not self._sockets.dns:
-            return None
-        locator = self.serving.routes.locator
-        return NameServer(
-            self.config,
-            self._sockets.dns,
-            self.zones,
-            locator,
-            lambda: not self._joining.problem,
-            reroutes=self.serving.reroutes,
-        )
-
-    def _create_collector(self) -> NodeCollector:
-        sources = MetricSources(
-            cluster=self.config.node.cluster,
-            streams_max=self.config.admin.metrics_streams_max,
-            node=self.gossip,
-            transport=self._transport,
-            backup=self._backup,
-            discovery=self._discovery,
-            serving=self.serving,
-            viewer_connections=self._viewer_connections,
-            lag=self._lag,
-            monsoon=self.monsoon,
-            prewarm=self.prewarm,
-            schedule=self.schedule,
-            cdn_purges=self.cdn_purges,
-            tls=self._tls,
-            tracing=self._tracing,
-            admin=self._admin,
-            events=self.events,
-            store=self.store,
-            records=self.recorder.store,
-            streams=self.streams,
-            rerouter=self.rerouter,
-            event_handlers=self._event_handlers,
-            keys=self._keys,
-            tasks=self._tasks,
-            zones=self.zones,
-            name_server=self.name_server,
-            kubernetes=self._kubernetes,
-        )
-        return NodeCollector(sources)
+    @property
+    def order_effects(self) -> HasEffect:
+        """For each type of order that the cluster renews: whether one of them still has an effect."""
+        return {
+            ORIGIN_CHANGES: self._origin_registry.has_effect,
+            ORIGIN_CHOICES: lambda choice: bool(choice.origin),
+            CDN_CHANGES: self._cdn_registry.has_effect,
+            SCHEDULED_EVENTS: self.schedule.is_far,
+        }
 
     async def run(self, stop: asyncio.Event, on_ready: Callable[[], None]) -> None:
         """Serve until `stop` is set, then leave the cluster.
@@ -419,7 +411,7 @@ class Node:
             "origins": self._origins.run,
             "streams": self.streams.run,
             "reroutes": self.rerouter.run,
-            "registry": self._renew_changes,
+            "registry": partial(self.events.keep_renewing, self.order_effects),
             "tls-files": self._tls.files.run,
             "admin-files": self._admin.authorizer.files.run,
             "gossip-keys": self._keys.run,
@@ -430,7 +422,7 @@ class Node:
             "cdns": self.cdns.run,
             "cdn-purges": self.cdn_purges.run,
             "health": partial(self.serving.health.run, lambda: self._server.draining),
-            "quality": self.serving.audience.quality.run,  # after "health", whose figures it uses
+            "quality": self.serving.quality.run,  # after "health", whose figures it uses
             "census": self.serving.census.run,
             "unknown-tracks": self.serving.unknown_tracks.run,
             "load-visits": LoadVisitor(self.gossip, self.serving.routes.last_paths, self._peer_tls).run,
@@ -456,15 +448,6 @@ class Node:
         if self._expects_others:
             jobs["seeds"] = self._discovery.run
         return jobs
-
-    async def _renew_changes(self) -> None:
-        changes = (
-            self._origin_registry.changes,
-            self.streams.choices,
-            self._cdn_registry.changes,
-            self.far_events,
-        )
-        await asyncio.gather(*(registry.run() for registry in changes))
 
     async def _open_public_port(self, stack: AsyncExitStack) -> None:
         sockets = self._sockets
@@ -556,6 +539,9 @@ class Node:
         if self.serving.front:
             self.serving.front.stop_vouching()
 
+    def _count_order(self, origin: str) -> None:
+        self.events.count(origin)
+
     def _on_gossip(self) -> None:
         """Act on what gossip may have changed."""
         self.events.process()
@@ -599,9 +585,6 @@ class Node:
         if event.kind == "conflict":
             self._name_conflict.set()
 
-    def _near_events(self) -> list[ScheduledEvent]:
-        return self.schedule.near(self.schedule.lead_s)
-
     def _view(self) -> dict[str, Any]:
         now = time.monotonic()
         view = view_json(
@@ -623,7 +606,7 @@ class Node:
 
     def _quality(self) -> dict[str, Any]:
         paths = {"paths": self.rerouter.paths_status(), "reroutes": self.rerouter.status()}
-        return self.serving.sessions.status() | paths
+        return self.serving.quality.status() | {"room": self.serving.sessions.status()} | paths
 
     def _not_ready(self) -> str:
         """Why this node should get no viewers; empty if it is ready."""

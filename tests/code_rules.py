@@ -59,11 +59,21 @@ def dotted(node):
 
 
 def long_function(source):
+    """Constructors and tables may be longer: splitting them would only hide their parts."""
     for node in source.nodes:
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             lines = node.end_lineno - node.lineno + 1
-            if lines > FUNCTION_LINES_MAX:
+            if lines > FUNCTION_LINES_MAX and node.name != "__init__" and not _is_table(node):
                 yield node.lineno, f"{node.name} has {lines} lines, at most {FUNCTION_LINES_MAX}"
+
+
+def _is_table(function):
+    """Whether a function only returns a list, a tuple or a dictionary."""
+    statements = function.body[1:] if ast.get_docstring(function) else function.body
+    match statements:
+        case [ast.Return(value=ast.List() | ast.Tuple() | ast.Dict())]:
+            return True
+    return False
 
 
 def _bindings(tree):

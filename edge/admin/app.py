@@ -43,7 +43,8 @@ from edge.node.overload.monsoon import MonsoonRunner
 from edge.node.readiness import Readiness
 from edge.node.routing.cdn_registry import CdnRegistry
 from edge.public.parser import NOT_UTF8, is_utf8
-from edge.public.routing.redirects import BadRouteRequestError, Routes
+from edge.public.routing.redirects import Routes
+from edge.public.routing.route_query import BadRouteRequestError
 from edge.report.schema import PATH as REPORT_PATH
 
 log = logging.getLogger(__name__)
@@ -164,7 +165,7 @@ class AdminApi:
             ("/v1/events", sources.events.create_user_event),
             ("/v1/purge", sources.events.create_purge_gently),
             ("/v1/monsoon", sources.monsoon.order_override),
-            ("/v1/prewarm", sources.prewarm.announcements.announce),
+            ("/v1/prewarm", sources.prewarm.schedule.announce),
             ("/v1/schedule", sources.schedule.add),
             ("/v1/signing-keys", sources.signing_keys.change),
             ("/v1/origins", sources.origins.change),

@@ -12,6 +12,7 @@ from typing import Any
 from aiohttp import web
 
 from edge.admin.events import create_event_response
+from edge.decide.orders.table import KEY_COMMANDS, Text
 from edge.model import ConfigError, Status
 from edge.net.sockets import is_from_this_machine
 from edge.node.orders.events import DurableEvents
@@ -85,7 +86,8 @@ class KeysApi:
             command = self._use(self._known_id(fields["use"]), force)
         else:
             command = self._remove(self._known_id(fields["remove"]), force)
-        return self._events.create_key_command(command) | {
+        order = Text(command.name.removeprefix(KEY_COMMANDS.prefix), command.body)
+        return self._events.create(KEY_COMMANDS, order) | {
             "id": f"{command.key:02x}",
             "status": self.status(),
         }

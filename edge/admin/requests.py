@@ -16,9 +16,9 @@ from edge.admin.schemas import schema_of
 from edge.cache.purge import TAG_MAX_BYTES
 from edge.config.origins import PRIORITY_MAX, WEIGHT_MAX
 from edge.decide.orders.schedule import DURATION_MAX_S
+from edge.decide.orders.table import TTL_MAX_S
 from edge.decide.overload.override import LEVEL_MAX
 from edge.model import PURGE_BATCH_MAX
-from edge.node.orders.events import TTL_MAX_S
 from edge.state.orders.revocations import REVOKED_FOR_MAX_S
 
 _NAME_MAX = 63

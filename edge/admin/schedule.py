@@ -6,17 +6,19 @@ from dataclasses import asdict
 from typing import Any
 
 from edge.decide.orders import event_capacity as capacity
-from edge.decide.orders.announced import DELAY_MAX_S, cluster_clock_offset_s
 from edge.decide.orders.event_capacity import CapacityCheck
 from edge.decide.orders.schedule import (
+    DELAY_MAX_S,
     DURATION_DEFAULT_S,
     GROWTH_SHARE_DEFAULT,
     ScheduledEvent,
+    cluster_clock_offset_s,
     validate_event,
 )
+from edge.decide.orders.table import SCHEDULED_EVENTS, TTL_MAX_S
 from edge.http.keys import BadTargetError, normal_target
-from edge.model import ConfigError
-from edge.node.orders.events import TTL_MAX_S, DurableEvents
+from edge.model import BODY_MAX_BYTES, ConfigError
+from edge.node.orders.events import DurableEvents
 from edge.node.orders.schedule import SCHEDULED_MAX, Schedule
 from edge.state.view import ClusterView
 
@@ -45,6 +47,10 @@ class ScheduleApi:
             EventRejectedError: the event log is full.
         """
         event = _event_of(fields)
+        _, body = SCHEDULED_EVENTS.write(event)
+        if len(body) > BODY_MAX_BYTES:
+            hint = "name fewer paths or zones; a multivariant playlist is enough for all its renditions"
+            raise ConfigError("event", f"has {len(body)} bytes of at most {BODY_MAX_BYTES}", hint)
         self._check_zones(event)
         now_s = self.schedule.wall_ms() / 1000
         ends_s = event.ends_ms / 1000
@@ -54,9 +60,9 @@ class ScheduleApi:
             raise ConfigError("at", "is too far ahead", f"an event must end within {AHEAD_MAX_DAYS} days")
         ttl_s = min(TTL_MAX_S, int(ends_s - now_s) + DELAY_MAX_S)  # renewed if that is too short
         names = [planned.name for planned in self.schedule.events]
-        if event.name not in names and self.schedule.is_full:
+        if event.name not in names and not self.schedule.has_room_for(event):
             raise ConfigError("name", f"there are {SCHEDULED_MAX} events already", "remove one first")
-        created = self._events.create_schedule(event.key, event.body, ttl_s)
+        created = self._events.create(SCHEDULED_EVENTS, event, ttl_s)
         return created | self._event_json(event) | self._capacity_json(event)
 
     def remove(self, fields: dict[str, Any]) -> dict[str, Any]:
@@ -72,11 +78,8 @@ class ScheduleApi:
             near = difflib.get_close_matches(name, names, n=1)
             hint = f"did you mean {near[0]}?" if near else "`edge schedule list` lists them"
             raise ConfigError("name", f"no event is called {name!r}", hint)
-        removal = ScheduledEvent(name, None)
-        return self._events.create_schedule(removal.key, removal.body, DELAY_MAX_S) | {
-            "name": name,
-            "at": None,
-        }
+        created = self._events.create(SCHEDULED_EVENTS, ScheduledEvent(name, None), DELAY_MAX_S)
+        return created | {"name": name, "at": None}
 
     def status(self) -> dict[str, Any]:
         """All events, and the capacity for them."""
@@ -92,7 +95,9 @@ class ScheduleApi:
             "safe_load": self.schedule.config.safe_load,
             "scale_up_minutes": self.schedule.config.scale_up_minutes,
             "events": [
-                self._event_json(event) | self._capacity_json(event) | {"reached": reached.get(event.key, [])}
+                self._event_json(event)
+                | self._capacity_json(event)
+                | {"reached": reached.get(SCHEDULED_EVENTS.key_of(event), [])}
                 for event in self.schedule.events
             ],
         }

@@ -8,10 +8,11 @@ from typing import Any
 import msgspec
 from msgspec import Struct
 
+from edge.decide.orders.table import SIGNING_KEYS
 from edge.model import BODY_MAX_BYTES, ConfigError, Status
 from edge.node.member_queries import MemberQueries
-from edge.node.orders.events import TTL_MAX_S, DurableEvents
-from edge.node.orders.signing_key_orders import order_key
+from edge.node.orders.events import DurableEvents
+from edge.node.orders.signing_key_orders import key_order
 from edge.node.orders.signing_keys import KEYS_QUESTION, HeldKey, NodeKeys
 from edge.state.view import ClusterView
 
@@ -94,7 +95,7 @@ class SigningKeysApi:
             if reason := node.read_only.get(service):
                 problem = f"cannot be changed by command on {name}: {reason}"
                 raise ConfigError("keys", problem, "change the file on each node")
-        return self._events.create_override(order_key(service, key_id), body, TTL_MAX_S)
+        return self._events.create(SIGNING_KEYS, key_order(service, key_id, body))
 
     async def _ask_all(self) -> dict[str, NodeKeys]:
         """By name of each member that has not left. One that is unreachable from here may still have viewers."""

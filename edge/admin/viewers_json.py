@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from edge.decide.overload import caps as capped
+from edge.decide.overload.caps import CapReason
 from edge.decide.viewers.health import (
     CRITICAL,
     LEVELS,
@@ -37,12 +37,12 @@ _REASONS = {
     "token_expired": ("their token has expired", "edge doctor URL"),
     "token_revoked": ("their token is revoked", "edge events --durable"),
 }
-_CAPS = {
-    capped.QUALITY: ("players stalled there", "edge quality"),
-    capped.BANDWIDTH: ("their node lacks bandwidth", "edge monsoon status"),
-    capped.OVERRIDE: ("an operator has set a level", "edge monsoon status"),
-    capped.SHARED: ("another node of the zone has a cap", "edge monsoon status"),
-    capped.LINK: ("the link to the origin is too slow", "edge monsoon status"),
+_CAPS: dict[str, tuple[str, str]] = {
+    CapReason.QUALITY: ("players stalled there", "edge quality"),
+    CapReason.BANDWIDTH: ("their node lacks bandwidth", "edge monsoon status"),
+    CapReason.OVERRIDE: ("an operator has set a level", "edge monsoon status"),
+    CapReason.SHARED: ("another node of the zone has a cap", "edge monsoon status"),
+    CapReason.LINK: ("the link to the origin is too slow", "edge monsoon status"),
 }
 
 

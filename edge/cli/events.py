@@ -1,14 +1,12 @@
 """`edge event` and `edge events`: durable events, and what happened in the cluster."""
 
 import asyncio
-import contextlib
 import sys
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import click
-import msgspec
 import orjson
 from rich.table import Table
 from rich.text import Text
@@ -19,8 +17,7 @@ from edge.cli.examples import examples
 from edge.cli.follow import STREAM_TIMEOUT, EventFollower
 from edge.cli.output import clock, make_console, plain_table, print_json
 from edge.cli.service import run_service, until_stopped
-from edge.decide.origins.moves import KEY_PREFIX, RESTART_PREFIX, Move
-from edge.decide.routing import reroutes
+from edge.decide.orders.table import MOVES, REROUTES, RESTARTS
 from edge.model import ConfigError
 from edge.net.text import printable
 
@@ -154,18 +151,20 @@ def _event_text(event: dict[str, Any]) -> str:
 
 def _body_text(event: dict[str, Any]) -> str:
     """The body of a durable event; in words if it is a reroute, or the move or restart of a stream."""
-    if event["kind"] == "override" and event["key"].startswith(KEY_PREFIX):
-        with contextlib.suppress(msgspec.DecodeError):
-            move = msgspec.json.decode(event["body"], type=Move)
-            if not move.to:
-                return "returned to its usual origin"
-            text = f"{move.reason} at {move.left} since {clock(move.since)}; moved to {move.to}"
-            return text if move.aligned else f"{text}, which is not aligned"
-    if event["kind"] == "override" and event["key"].startswith(RESTART_PREFIX):
-        return f"this {event['body']} is revalidated, because an encoder may have restarted"
-    if event["key"].startswith(reroutes.KEY_PREFIX) and (reroute := reroutes.parse_reroute(event["body"])):
-        return reroute.describe()
-    return str(event["body"])
+    key: str = event["key"]
+    body: str = event["body"]
+    if event["kind"] != "override":
+        return body
+    if order := MOVES.parse(key, body):
+        move = order.move
+        if not move.to:
+            return "returned to its usual origin"
+        text = f"{move.reason} at {move.left} since {clock(move.since)}; moved to {move.to}"
+        return text if move.aligned else f"{text}, which is not aligned"
+    if RESTARTS.parse(key, body):
+        return f"this {body} is revalidated, because an encoder may have restarted"
+    reroute = REROUTES.parse(key, body)
+    return reroute.describe() if reroute else body
 
 
 def _event_with_progress(event: dict[str, Any]) -> str:

@@ -13,7 +13,7 @@ from edge.gossip.members import GONE
 from edge.model import ConfigError, Durable, EventKind, Member
 from edge.state.orders.events import EventLog
 
-_PREFIX = "forget/"
+PREFIX = "forget/"
 _TTL_MAX_S = 7 * 86_400
 
 
@@ -49,16 +49,16 @@ class ForgottenMembers:
             raise ConfigError("name", f"{name} is {member.status.name.lower()}", hint)
         # Other nodes may send the member's record for as long as they keep it.
         ttl_s = min(_TTL_MAX_S, math.ceil(self._core.config.keep_s) + 60)
-        return self._events.create(EventKind.OVERRIDE, _PREFIX + name, str(member.incarnation), ttl_s, now)
+        return self._events.create(EventKind.OVERRIDE, PREFIX + name, str(member.incarnation), ttl_s, now)
 
     def _is_forgotten(self, member: Member) -> bool:
-        event = self._log.get(EventKind.OVERRIDE, _PREFIX + member.name)
+        event = self._log.get(EventKind.OVERRIDE, PREFIX + member.name)
         return event is not None and event.body.isdecimal() and member.incarnation <= int(event.body)
 
     def _on_event(self, event: Durable, _created_here: bool, now: float) -> None:
-        if event.kind is not EventKind.OVERRIDE or not event.key.startswith(_PREFIX):
+        if event.kind is not EventKind.OVERRIDE or not event.key.startswith(PREFIX):
             return
-        name = event.key.removeprefix(_PREFIX)
+        name = event.key.removeprefix(PREFIX)
         if self._core.members.hide_forgotten(name):
             text = f"{name} was removed from the member table, as requested at {event.origin}"
             self._core.emit("forgotten", name, text, now)

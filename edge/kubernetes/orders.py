@@ -14,6 +14,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import NamedTuple, Protocol
 
+from edge.decide.orders.table import is_saved_in_kubernetes
 from edge.gossip import GossipNode
 from edge.kubernetes.orders_format import (
     BOTH_MAX_BYTES,
@@ -25,7 +26,6 @@ from edge.kubernetes.orders_format import (
     decode_revocations,
     encode_orders,
     encode_revocations,
-    is_order,
     newest_orders,
     within_limits,
 )
@@ -123,7 +123,7 @@ class OrdersConfigMap:
 
     async def save(self, event: Durable) -> str:
         """Write an event within `SAVE_S`. Return "" if it is saved or need not be, else what the operator must know."""
-        if not is_order(event):
+        if not is_saved_in_kubernetes(event):
             return ""
         self._note_unsaved(event)
         try:
@@ -170,7 +170,7 @@ class OrdersConfigMap:
 
     def _note_unsaved(self, *more: Durable) -> None:
         current = [event for event in self._gossip.durables() if event not in self._merged]
-        events = filter(is_order, [*self._unsaved, *current, *more])
+        events = filter(is_saved_in_kubernetes, [*self._unsaved, *current, *more])
         self._unsaved = newest_orders(events, self._wall_s() + _AHEAD_MAX_S)[:ORDERS_MAX]
 
     def _wall_s(self) -> float:
@@ -195,7 +195,7 @@ class OrdersConfigMap:
     async def _merge(self) -> None:
         config_map = await self._api.config_map(self._name)
         stored = decode_orders(config_map.data.get(DATA_KEY, ""))
-        own = [*filter(is_order, self._gossip.durables()), *self._unsaved]
+        own = [*filter(is_saved_in_kubernetes, self._gossip.durables()), *self._unsaved]
         wall_s = self._wall_s()
         # By two clocks, so that a single wrong one cannot replace newer events by older ones.
         future_s = max(wall_s, config_map.server_time_s) + _AHEAD_MAX_S
@@ -236,7 +236,7 @@ class OrdersConfigMap:
 
     def _restore(self, stored: set[Durable]) -> None:
         before = set(self._gossip.durables())
-        orders = sorted(filter(is_order, stored), key=lambda event: event.rank)
+        orders = sorted(filter(is_saved_in_kubernetes, stored), key=lambda event: event.rank)
         self._gossip.restore_events(orders, time.monotonic())
         if restored := set(self._gossip.durables()) - before:
             log.info("kubernetes: %d orders restored from ConfigMap %s", len(restored), self._name)

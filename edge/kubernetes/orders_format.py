@@ -6,10 +6,7 @@ from collections.abc import Iterable, Mapping
 import msgspec
 from msgspec import Struct
 
-from edge.decide.orders import cdn_changes, origin_changes
-from edge.decide.orders import schedule as scheduled
-from edge.decide.overload import override
-from edge.model import Durable, EventKind
+from edge.model import Durable
 from edge.state.orders.revocations import Id, Revocation
 
 DATA_KEY = "orders.json"
@@ -18,11 +15,6 @@ VERSION = 1
 ORDERS_MAX = 1024  # as many as the event log holds
 SIZE_MAX_BYTES = 768 << 10  # of the events
 BOTH_MAX_BYTES = 960 << 10  # a ConfigMap holds 1 MiB
-# Only these events are saved and restored. Many people can read a ConfigMap, so key commands must never be listed here.
-_KEY_PREFIXES = {
-    EventKind.SCHEDULE: (scheduled.KEY_PREFIX,),
-    EventKind.OVERRIDE: (origin_changes.KEY_PREFIX, cdn_changes.KEY_PREFIX, override.KEY_PREFIX),
-}
 
 
 class ContentError(Exception):
@@ -50,11 +42,6 @@ class _Content(_Header):
 
 class _Revocations(_Header):
     orders: list[tuple[Revocation, list[Id]]]
-
-
-def is_order(event: Durable) -> bool:
-    """Whether an event belongs in the ConfigMap."""
-    return event.key.startswith(_KEY_PREFIXES.get(event.kind, ()))
 
 
 def decode_orders(text: str) -> list[Durable]:

@@ -7,6 +7,7 @@ from prometheus_client.core import Metric
 
 from edge.cache.backend import Backend
 from edge.cache.base import NodeCache
+from edge.decide.orders.table import ANNOUNCEMENTS
 from edge.decide.origins.choice import OriginPool
 from edge.http.services import ServiceIndex
 from edge.metrics.families import counter, gauge, histogram, totals_of
@@ -204,7 +205,7 @@ def prewarm_metrics(prewarm: Prewarmer) -> Iterator[Metric]:
     yield counter(
         "edge_prewarm_refused",
         "Objects not fetched, or only later, because of a limit.",
-        prewarm.counters.refused | {"announced": prewarm.announcements.dropped},
+        prewarm.counters.refused | {"announced": prewarm.schedule.dropped[ANNOUNCEMENTS]},
         "reason",
     )
     yield gauge(

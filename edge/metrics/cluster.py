@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from prometheus_client.core import Metric
 
-from edge.decide.orders.announced import cluster_clock_offset_s
+from edge.decide.orders.schedule import cluster_clock_offset_s
 from edge.gossip import GossipNode
 from edge.metrics.families import counter, gauge, histogram, totals_of
 from edge.model import Status

@@ -132,7 +132,7 @@ class NodeCollector(Collector):
         yield from census_metrics(serving.census, sources.streams_max)
         yield from reroute_metrics(sources.rerouter)
         yield from viewers.admission_metrics(serving.sessions, serving.editor)
-        yield from viewers.quality_metrics(serving.audience)
+        yield from viewers.quality_metrics(serving.quality)
         yield from viewers.connection_metrics(sources.viewer_connections)
         yield from viewers.tls_metrics(sources.tls)
         yield from viewers.steering_metrics(serving.steering, serving.editor)

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from prometheus_client.core import Metric
 
 from edge.admin.port import AdminPort
+from edge.decide.orders.table import SCHEDULED_EVENTS
 from edge.gossip import GossipNode
 from edge.kubernetes import orders
 from edge.kubernetes.platform import Kubernetes
@@ -100,23 +101,23 @@ def monsoon_metrics(monsoon: MonsoonRunner) -> Iterator[Metric]:
     yield counter(
         "edge_monsoon_transitions", "Changes of mode or level, by the new mode.", transitions, "mode"
     )
-    audience = monsoon.load_shedder.audience
+    overload = monsoon.overload
     yield gauge(
         "edge_monsoon_shortage",
         "1 for each thing that is short; `edge monsoon status` says what is done about it.",
-        {(shortage.kind.value, shortage.service): 1 for shortage in monsoon.shortages},
+        {(shortage.cause.value, shortage.service): 1 for shortage in monsoon.shortages},
         "kind",
         "service_name",
     )
     yield gauge(
         "edge_monsoon_cap_kbps",
         "Bitrate cap of the node, for lack of bandwidth or by an override, kbit/s. 0: none.",
-        audience.policy.cap_kbps or 0,
+        overload.policy.cap_kbps or 0,
     )
     yield gauge(
         "edge_monsoon_withdrawn_renditions",
         "Live renditions that do not fit through the link to the origin.",
-        len(audience.withdrawn),
+        len(overload.caps.withdrawn),
     )
     yield counter(
         "edge_monsoon_detours",
@@ -126,7 +127,7 @@ def monsoon_metrics(monsoon: MonsoonRunner) -> Iterator[Metric]:
     yield counter(
         "edge_monsoon_refused",
         "Requests refused because of degradation.",
-        monsoon.load_shedder.refused,
+        overload.shed,
         "reason",
     )
 
@@ -168,7 +169,11 @@ def schedule_metrics(schedule: Schedule) -> Iterator[Metric]:
         {event.name: schedule.needed_streams(event) for event in schedule.events},
         "event",
     )
-    yield counter("edge_schedule_dropped", "Events ignored because the schedule was full.", schedule.dropped)
+    yield counter(
+        "edge_schedule_dropped",
+        "Events ignored because the schedule was full.",
+        schedule.dropped[SCHEDULED_EVENTS],
+    )
 
 
 def kubernetes_metrics(kubernetes: Kubernetes) -> Iterator[Metric]:

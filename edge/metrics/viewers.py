@@ -11,10 +11,10 @@ from edge.net.tls import PublicTls
 from edge.node.member_queries import MemberQueries
 from edge.public.admission import Sessions
 from edge.public.editor import CAPPED, Editor
-from edge.public.overload.protection import Audience
 from edge.public.port.connections import ViewerConnections
 from edge.public.routing.redirects import Routes
 from edge.public.routing.steering import FORMATS, SteeringApi
+from edge.public.viewers.quality import QualityMonitor
 from edge.state.orders.revocations import Revocations
 from edge.state.overload.traffic import Traffic
 
@@ -92,7 +92,7 @@ def steering_metrics(steering: SteeringApi, editor: Editor) -> Iterator[Metric]:
 
 def admission_metrics(sessions: Sessions, editor: Editor) -> Iterator[Metric]:
     """New sessions, and the viewers that this node can serve."""
-    safe = sessions.audience.safe_load
+    capacity = sessions.overload.judge.capacity
     yield counter(
         "edge_admission_refused",
         "Refused requests: no capacity for a new session (full), or a withdrawn rendition (capped).",
@@ -108,15 +108,15 @@ def admission_metrics(sessions: Sessions, editor: Editor) -> Iterator[Metric]:
     yield gauge(
         "edge_safe_load_viewers",
         "Viewers that this node can serve now, by the limiting resource.",
-        {safe.limited_by: safe.capacity},
+        {capacity.limit.value: capacity.viewers},
         "binding",
     )
 
 
-def quality_metrics(audience: Audience) -> Iterator[Metric]:
+def quality_metrics(quality: QualityMonitor) -> Iterator[Metric]:
     """Playback quality that players report with CMCD, by zone and ISP."""
-    meter = audience.quality.meter
-    caps = audience.quality.caps
+    meter = quality.meter
+    caps = quality.agreement
     labels = ("zone", "isp")
     reports = dict(islice(caps.stats.items(), PLACES_MAX))
     limits = {
@@ -131,9 +131,9 @@ def quality_metrics(audience: Audience) -> Iterator[Metric]:
     yield counter(
         "edge_quality_ignored",
         "Player reports ignored because the player or its address had reported a moment before.",
-        audience.quality.limiter.ignored,
+        quality.limiter.ignored,
     )
-    yield counter("edge_quality_cap_changes", "Changes of a bitrate cap.", audience.quality.changes)
+    yield counter("edge_quality_cap_changes", "Changes of a bitrate cap.", quality.changes)
     yield gauge(
         "edge_quality_sessions",
         "Players that reported, on all nodes.",

@@ -47,7 +47,7 @@ from edge.nginx.workers.snapshots import Snapshots
 from edge.nginx.workers.totals import Totals
 from edge.nginx.workers.volume import Volume
 from edge.public.authorization import Authorizer
-from edge.public.overload.protection import Audience
+from edge.public.overload.protection import Overload
 from edge.public.playlists.session_start import Admit
 from edge.public.port.front import Decider, Forwarding
 from edge.public.viewers.health import Survey
@@ -74,8 +74,9 @@ class NginxBackend:
         snapshots: Snapshots,
         totals: Totals,
         admit: Admit,
+        decider: Callable[[], Decider],  # it needs this backend, so it exists only afterwards
         observer: Observer,
-        audience: Audience,
+        overload: Overload,
         gossip: GossipNode,
         revocations: Revocations,
         authorizer: Authorizer,
@@ -96,7 +97,7 @@ class NginxBackend:
         self.files = RuleFiles(
             folder,
             self.status,
-            audience=audience,
+            overload=overload,
             authorizer=authorizer,
             gossip=gossip,
             tls=tls,
@@ -122,6 +123,7 @@ class NginxBackend:
             snapshots=snapshots,
             totals=totals,
             admit=admit,
+            decider=decider,
             observer=observer,
             nginx=self._nginx,
             routes=self.route_cache,
@@ -179,10 +181,6 @@ class NginxBackend:
     def outdated_rules(self) -> str:
         """See `FrontCache`."""
         return self._rules_check.problem
-
-    def attach(self, decider: Decider) -> None:
-        """See `FrontCache`."""
-        self._coordinator.decider = decider
 
     async def start(self) -> None:
         """Open the shared folder. The scan of nginx's cache continues in the background.

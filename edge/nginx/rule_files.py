@@ -16,7 +16,7 @@ from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.status import StubStatus
 from edge.nginx.tickets import TicketFiles
 from edge.public.authorization import Authorizer
-from edge.public.overload.protection import Audience
+from edge.public.overload.protection import Overload
 
 log = logging.getLogger(__name__)
 
@@ -29,7 +29,7 @@ class RuleFiles:
         folder: SharedFolder,
         status: StubStatus,
         *,
-        audience: Audience,
+        overload: Overload,
         authorizer: Authorizer,
         gossip: GossipNode,
         tls: PublicTls,
@@ -40,7 +40,7 @@ class RuleFiles:
         self.secrets = SecretsFile(folder)
         self._folder = folder
         self._status = status
-        self._audience = audience
+        self._overload = overload
         self._guard = authorizer.tokens
         self._gossip = gossip
         self._certificates = tls.copies
@@ -76,10 +76,10 @@ class RuleFiles:
             self._written_secrets = (current, has_right_time)
 
     def _update_flags(self) -> None:
-        policy = self._audience.policy
+        policy = self._overload.policy
         self.flags.set(protocol.LONG_RETRY_FLAG, policy.retry_after_s > RETRY_AFTER_S)
         self.flags.set(protocol.RECORDED_FLAG, policy.shed_recorded)
-        self.flags.set(protocol.CAPPED_FLAG, self._audience.zone_cap_kbps is not None)
+        self.flags.set(protocol.CAPPED_FLAG, self._overload.caps.zone_kbps is not None)
 
     def _write_included(self) -> None:
         now = time.monotonic()

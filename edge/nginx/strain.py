@@ -11,7 +11,8 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from edge.decide.overload.judge import PROCESSOR_SAFE, Strain
+from edge.decide.overload.judge import Strain
+from edge.decide.overload.thresholds import PROCESSOR_FULL
 from edge.net.machine import cores_limit, quota_cores
 from edge.net.processor import ProcessorMeter, Reading, Times, read_processes
 from edge.nginx.shared_folder import SharedFolder
@@ -58,7 +59,7 @@ class StrainMeter:
             nginx.cores / nginx_cores,
             sum(nginx.busy.values()) / (sizing.nginx_workers if sizing else max(1, len(nginx.busy))),
             *(busy for pid, busy in own.busy.items() if pid != os.getpid()),
-            main if main >= PROCESSOR_SAFE else 0.0,  # its time does not grow with the viewers
+            main if main >= PROCESSOR_FULL else 0.0,  # its time does not grow with the viewers
         )
         queue_s = max([self._status.delay_s, *(report.lag_s for report in self._workers.reports.values())])
         return Strain(max(shares), queue_s, self._status.lacks_connections)

@@ -17,7 +17,9 @@ from edge.cache.upstream.origin import Origins
 from edge.config import Config
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable
-from edge.decide.orders import cdn_changes, origin_changes
+from edge.decide.orders.cdn_changes import change_cdns
+from edge.decide.orders.origin_changes import change_table
+from edge.decide.orders.table import CDN_CHANGES, ORIGIN_CHANGES
 from edge.decide.routing.reroutes import Reroute
 from edge.gossip import GossipNode
 from edge.http.copied_urls import target_inside
@@ -39,7 +41,6 @@ from edge.nginx.workers.totals import Totals
 from edge.node.cdns import Cdns
 from edge.node.member_queries import MemberQueries
 from edge.node.memory import in_flight_bytes
-from edge.node.orders.operator_changes import stored_changes
 from edge.node.s3_keys import s3_key_files
 from edge.node.services import Services
 from edge.node.viewers.census import CensusTaker
@@ -51,7 +52,7 @@ from edge.public.authorization import Authorizer
 from edge.public.editor import Editor
 from edge.public.origins.peers import FillSources, PeerAuth
 from edge.public.overload.caps import CapEnforcer
-from edge.public.overload.protection import Audience
+from edge.public.overload.protection import Overload
 from edge.public.parser import RequestParser
 from edge.public.port.front import FrontCache
 from edge.public.routing.cdns import CdnRedirects
@@ -92,6 +93,8 @@ class Surroundings:
     observer: Observer
     on_event: Callable[[GossipEvent], None]  # called for each change that operators should see
     zones: CurrentZones
+    not_ready: Callable[[], str]  # why this node should get no viewers; empty if it is ready
+    purge: Purge  # answers PURGE requests
 
 
 class Serving:
@@ -104,62 +107,147 @@ class Serving:
     def __init__(self, node: Surroundings) -> None:
         config = node.config
         gossip = node.gossip
-        view = node.gossip.view
+        view = gossip.view
         rng = random.Random()
         self._node = node
-        self._index = ServiceIndex()
-        self.revocations = Revocations()
-        self.reroutes = dict[ZoneIsp, Reroute]()  # only `Rerouter` changes them
+
+        # Services and other CDNs, as their file says and operators have changed them
         settings = CacheSettings.from_config(config)
         verifiers = create_verifiers(config, self._wall_s)
+        self._index = ServiceIndex()
         self.cdns = Cdns(
-            node.on_event,
-            lambda cdns: cdn_changes.change_cdns(cdns, stored_changes(gossip, cdn_changes.parse_change)),
+            node.on_event, lambda cdns: change_cdns(cdns, CDN_CHANGES.read_all(gossip.durables()))
         )
-        self.services = self._create_services(settings, verifiers)
+        self.services = create_services(
+            config,
+            verifiers,
+            self.cdns,
+            node.tls,
+            overlay=lambda table: change_table(
+                table, settings.origins, ORIGIN_CHANGES.read_all(gossip.durables())
+            ),
+            on_change=self._update_services,
+        )
         self.cdns.refresh()
-        self.traffic = Traffic()
-        self.proxies = Proxies(config.routing)
+
+        # The cache, and the other nodes
         self.peer_auth = PeerAuth(
-            config.node.name, config.node.cluster, gossip.keys, view, lambda: gossip.wall_s(time.monotonic())
+            config.node.name, config.node.cluster, gossip.keys, view, self._cluster_wall_s
         )
         self.queries = MemberQueries(view, self.peer_auth, node.peer_tls)
         self.fill_sources = FillSources(view, settings.shield_zone)
         entry = config.dns.apex and with_host(gossip.member.viewer_url, config.dns.apex)
-        self._node_urls = node_urls = NodeUrls(view, config.steering.server, config.signing.authority, entry)
+        self._node_urls = NodeUrls(view, config.steering.server, config.signing.authority, entry)
         self.cache = self._create_cache(settings, rng)
-        self.signing = self._create_guard(verifiers, node_urls) if verifiers else None
-        locator = Locator(config.routing)
         live = self.cache.live
-        self.traffic.is_rewind = live.is_rewind
+
+        # Who may watch
+        self.proxies = Proxies(config.routing)
+        self.revocations = Revocations()
+        self.signing = self._create_guard(verifiers) if verifiers else None
+        locator = Locator(config.routing)
         self.places = PlaceGuard(locator, self.services.protection.restricted)
         self.authorizer = Authorizer(self.places, self.signing)
-        self.log_lines = dict.fromkeys(log_file.RESULTS, 0)
-        self.request_log = self._create_request_log(locator)
-        cdns = self._create_cdn_redirects()
-        self.routes = self._create_routes(rng, locator, cdns)
-        audience = self.audience = self._create_audience(locator)
-        self.caps = CapEnforcer(config.node.name, audience)
+
+        # Overload
+        self.traffic = Traffic(live.is_rewind)
+        self.overload = Overload(config, self.traffic, live)
+        self.reroutes = dict[ZoneIsp, Reroute]()  # only `Rerouter` changes them
+        self.quality = QualityMonitor(
+            config.quality,
+            node=gossip,
+            locator=locator,
+            own_place=(config.node.zone, config.node.isp),
+            caps=self.overload.caps,
+            on_event=node.on_event,
+            reroutes=self.reroutes,
+            share=lambda: self.traffic.viewers.share,
+        )
+        self.enforcer = CapEnforcer(
+            config.node.name, self.overload.caps, self.overload.ladders, self.quality.place
+        )
+
+        # Routing
+        cdns = CdnRedirects(
+            self.cdns.selector,
+            view,
+            lambda: self.services.protection,
+            lambda: self.cdns.signers,
+            self.signing,
+            places=self.places,
+            wall=self._wall_s,
+        )
+        self.routes = Routes(
+            view,
+            config.routing,
+            self._index,
+            rng,
+            overload=self.overload,
+            locator=locator,
+            steering=steering_policy(config),
+            cdns=cdns,
+            observer=node.observer,
+            zone_url=gossip.member.zone_url,
+            keeps=lambda place: node.zones.choice().keeps(config.node.zone, place),
+            reroutes=self.reroutes,
+            on_redirect=gossip.trust.on_redirect,
+        )
         self.steering = SteeringApi(
             view, config.steering, locator, self.routes.shards, rng, cdns=cdns, reroutes=self.reroutes
         )
-        self.sessions = Sessions(
-            config.admission,
-            rng,
-            audience=audience,
-            caps=self.caps,
-            traffic=self.traffic,
-            routes=self.routes,
-            live=live,
-            cdns=cdns,
-            steering=self.steering,
-        )
-        self.editor = Editor(gossip.member, node_urls)
+        self.sessions = Sessions(self.overload, self.enforcer, self.routes, self.steering)
+        self.editor = Editor(gossip.member, self._node_urls)
+
+        # The access log. With nginx, the workers write it.
+        self.log_lines = dict.fromkeys(log_file.RESULTS, 0)
+        self.request_log = None
+        if config.log.access_path:
+            log_file.check_path(config.log.access_path, "log.access_path")
+            if config.cache.backend != "nginx":
+                self.request_log = RequestLog(config, locator, self.log_lines)
         self.backend, self.front = self._create_backend()
-        self._set_up_counting()
-        self.load_shedder = self._create_load_shedder(rng, cdns)
+
+        # Viewers
+        meter = HealthMeter(self.traffic.viewers, locator, lambda: live.durations)
+        self.shared_viewers = SharedViewers(gossip, self.queries, self.traffic, self.overload, self.front)
+        self.census = CensusTaker(gossip, self.queries, self.traffic, meter, self.front)
+        self.unknown_tracks = UnknownTracks(self.cache, self.queries)
+        self.health = HealthMonitor(
+            gossip,
+            meter,
+            self.cache,
+            self.front,
+            config.quality.sessions_min,
+            overload=self.overload,
+            reroutes=self.reroutes,
+            reports=self.steering.reports,
+            census=self.census,
+        )
+
+        # The public port
+        identify = self.front.identify if self.front else None
+        parser = RequestParser(
+            self._index, self.proxies, config.public.scheme, self.peer_auth.is_peer, identify
+        )
+        features = PublicFeatures(
+            front=self.front,
+            authorizer=self.authorizer,
+            load_shedder=LoadShedder(self.sessions, live, self.backend.holds, cdns, rng),
+            caps=self.enforcer,
+            sessions=self.sessions,
+            editor=self.editor,
+            steering=self.steering,
+            echo=EchoApi(gossip.member, self._cluster_wall_s, self.proxies.header, locator.country_of),
+            not_ready=node.not_ready,
+            on_media=self.quality.on_request,
+            health=meter,
+            purge=node.purge,
+            answer_node=self.queries.answer,
+            request_log=self.request_log,
+            observer=node.observer,
+        )
+        self.server: PublicServer = PublicServer(parser, self.cache, self.traffic, self.routes, features)
         self._update_services()
-        self.services.subscribe(self._update_services)
 
     def target_of(self, url: str, field: str) -> str:
         """`target_inside`, for the current services and nodes. Another CDN's URL may have any service and token."""
@@ -169,42 +257,6 @@ class Serving:
                     field, f"is a URL of the CDN {state.cdn.name}", "give its path, without a token"
                 )
         return target_inside(self._index, url, field, self._node_urls.prefixes)
-
-    def create_server(self, purge: Purge, not_ready: Callable[[], str]) -> PublicServer:
-        """Create the public port. The arguments are those of `PublicFeatures`."""
-        parser = RequestParser(
-            self._index,
-            self.proxies,
-            self._node.config.public.scheme,
-            self.peer_auth.is_peer,
-            self.front.identify if self.front else None,
-        )
-        features = PublicFeatures(
-            front=self.front,
-            authorizer=self.authorizer,
-            load_shedder=self.load_shedder,
-            caps=self.caps,
-            sessions=self.sessions,
-            editor=self.editor,
-            steering=self.steering,
-            echo=EchoApi(
-                self._node.gossip.member,
-                lambda: self._node.gossip.wall_s(time.monotonic()),
-                self.proxies.header,
-                self.routes.locator.country_of,
-            ),
-            not_ready=not_ready,
-            on_media=self.audience.quality.on_request,
-            health=self._meter,
-            purge=purge,
-            answer_node=self.queries.answer,
-            request_log=self.request_log,
-            observer=self._node.observer,
-        )
-        server = PublicServer(parser, self.cache, self.traffic, self.routes, features)
-        if self.front:
-            self.front.attach(server)
-        return server
 
     async def watch_routes(self) -> None:
         """Keep the routes in the cache in front current until cancelled. Changes of load are not events."""
@@ -237,16 +289,6 @@ class Serving:
         if self.signing:
             self.signing.update_services(self.services.protection)
 
-    def _create_services(self, settings: CacheSettings, verifiers: Verifiers | None) -> Services:
-        changes = partial(stored_changes, self._node.gossip, origin_changes.parse_change)
-        return create_services(
-            self._node.config,
-            verifiers,
-            self.cdns,
-            self._node.tls,
-            lambda table: origin_changes.change_table(table, settings.origins, changes()),
-        )
-
     def _create_cache(self, settings: CacheSettings, rng: random.Random) -> EdgeCache | WorkerCaches:
         config = self._node.config
         observer = self._node.observer
@@ -274,102 +316,18 @@ class Serving:
             broadcast_path=broadcast_path(config.cache_folders, 0),
         )
 
-    def _create_routes(self, rng: random.Random, locator: Locator, cdns: CdnRedirects) -> Routes:
-        config = self._node.config
-        gossip = self._node.gossip
-        routes = Routes(
-            gossip.view,
-            config.routing,
-            self._index,
-            rng,
-            locator=locator,
-            steering=steering_policy(config),
-            cdns=cdns,
-            observer=self._node.observer,
-            zone_url=gossip.member.zone_url,
-            keeps=lambda place: self._node.zones.choice().keeps(config.node.zone, place),
-            reroutes=self.reroutes,
-        )
-        routes.subscribe(gossip.trust.on_redirect)
-        return routes
-
-    def _create_audience(self, locator: Locator) -> Audience:
-        node = self._node
-        place = (node.config.node.zone, node.config.node.isp)
-        quality = QualityMonitor(
-            node.config.quality,
-            node=node.gossip,
-            locator=locator,
-            own_place=place,
-            on_event=node.on_event,
-            reroutes=self.reroutes,
-            share=lambda: self.traffic.viewers.share,
-        )
-        return Audience(node.config, quality)
-
-    def _create_load_shedder(self, rng: random.Random, cdns: CdnRedirects) -> LoadShedder:
-        return LoadShedder(
-            self._node.config.node.name,
-            rng,
-            audience=self.audience,
-            sessions=self.sessions,
-            live=self.cache.live,
-            holds=self.backend.holds,
-            traffic=self.traffic,
-            cdns=cdns,
-        )
-
-    def _set_up_counting(self) -> None:
-        gossip = self._node.gossip
-        self.shared_viewers = SharedViewers(gossip, self.queries, self.traffic, self.audience, self.front)
-        self._meter = HealthMeter(
-            self.traffic.viewers, self.routes.locator, lambda: self.cache.live.durations
-        )
-        self.census = CensusTaker(gossip, self.queries, self.traffic, self._meter, self.front)
-        self.unknown_tracks = UnknownTracks(self.cache, self.queries)
-        self.health = HealthMonitor(
-            gossip,
-            self._meter,
-            self.cache,
-            self.front,
-            self._node.config.quality.sessions_min,
-            audience=self.audience,
-            reroutes=self.reroutes,
-            reports=self.steering.reports,
-            ladders=self.caps.ladders,
-            census=self.census,
-        )
-
-    def _create_cdn_redirects(self) -> CdnRedirects:
-        cdns = self.cdns
-        view = self._node.gossip.view
-        return CdnRedirects(
-            cdns.selector,
-            view,
-            lambda: self.services.protection,
-            lambda: cdns.signers,
-            self.signing,
-            places=self.places,
-            wall=self._wall_s,
-        )
-
-    def _create_request_log(self, locator: Locator) -> RequestLog | None:
-        """The access log, unless the processes that read the log of a cache in front write it."""
-        config = self._node.config
-        if not config.log.access_path:
-            return None
-        log_file.check_path(config.log.access_path, "log.access_path")
-        return RequestLog(config, locator, self.log_lines) if config.cache.backend != "nginx" else None
-
-    def _create_guard(self, verifiers: Verifiers, node_urls: NodeUrls) -> TokenGuard:
+    def _create_guard(self, verifiers: Verifiers) -> TokenGuard:
         from edge.public.signing.guard import TokenGuard  # noqa: PLC0415
         from edge.public.signing.uris import SignedUris  # noqa: PLC0415
 
         config = self._node.config
         public_url = self._node.gossip.member.public
-        uris = SignedUris(config.signing, config.public.scheme, public_url, node_urls, self._index)
+        uris = SignedUris(config.signing, config.public.scheme, public_url, self._node_urls, self._index)
         keys = self._node.gossip.keys
         return TokenGuard(verifiers, uris, self.services.protection, lambda: keys.ring, self.revocations)
+
+    def _cluster_wall_s(self) -> float:
+        return self._node.gossip.wall_s(time.monotonic())
 
     def _wall_s(self) -> float:
         """The time for tokens: that of most nodes, if this machine's clock is wrong."""
@@ -381,8 +339,8 @@ class Serving:
         snapshots = Snapshots(
             self._node.gossip,
             self.cache,
-            audience=self.audience,
-            ladders=self.caps.ladders,
+            overload=self.overload,
+            ladders=self.overload.ladders,
             peer_tls=self._node.peer_tls,
             authorizer=self.authorizer,
             node_urls=self._node_urls,
@@ -391,8 +349,9 @@ class Serving:
         totals = Totals(
             self.cache,
             self.traffic,
-            self.audience,
+            self.overload,
             self.authorizer,
+            quality=self.quality,
             edits=self.editor.counts,
             log_lines=self.log_lines,
             observer=self._node.observer,
@@ -403,8 +362,9 @@ class Serving:
             snapshots=snapshots,
             totals=totals,
             admit=self.sessions.admit,
+            decider=lambda: self.server,
             observer=self._node.observer,
-            audience=self.audience,
+            overload=self.overload,
             gossip=self._node.gossip,
             revocations=self.revocations,
             authorizer=self.authorizer,
@@ -419,7 +379,9 @@ def create_services(
     verifiers: Verifiers | None,
     cdns: Cdns,
     tls: PublicTls,
+    *,
     overlay: Callable[[ServiceTable], ServiceTable] = lambda table: table,
+    on_change: Callable[[], None] = lambda: None,
 ) -> Services:
     """Read the services file and the files that it names. `verifiers`, `cdns` and `tls` get their parts of it.
 
@@ -438,6 +400,7 @@ def create_services(
         check=check,
         read_also=cdns.read,
         overlay=overlay,
+        on_change=on_change,
         s3_key_files=partial(s3_key_files, config.cache),
     )
 

@@ -33,6 +33,7 @@ class Services:
         read_also: reads the other tables of the file.
         overlay: applies the changes of operators (`edge.node.origins.registry`).
         s3_key_files: see `edge.node.s3_keys.s3_key_files`.
+        on_change: called in the event loop whenever the services have changed.
 
     Raises:
         ConfigError: a file cannot be read, or a service is invalid.
@@ -47,6 +48,7 @@ class Services:
         read_also: Reader = lambda *_: None,
         overlay: Callable[[ServiceTable], ServiceTable] = lambda table: table,
         s3_key_files: Callable[[ServiceTable], dict[str, str]] = lambda _: {},
+        on_change: Callable[[], None] = lambda: None,
     ) -> None:
         self._latest = protect(ServiceTable())  # of the file as it was last read, in another thread
         self._protect = protect
@@ -60,7 +62,7 @@ class Services:
         self.key_files = FileWatcher()
         self._s3_key_files = s3_key_files
         self._s3_keys = watch_s3_keys(s3_key_files(ServiceTable()), {}, self.key_files)  # by file
-        self._subscribers: list[Callable[[], None]] = []
+        self._on_change = on_change
         self._asked = asyncio.Event()
         self.files.add([file], self._read)
         self.table = self.configured
@@ -70,10 +72,6 @@ class Services:
     def configured(self) -> ServiceTable:
         """The services in the file, without the changes of operators."""
         return self._latest.table
-
-    def subscribe(self, subscriber: Callable[[], None]) -> None:
-        """Call `subscriber` in the event loop whenever the services have changed."""
-        self._subscribers.append(subscriber)
 
     def origin_headers(self, name: str) -> OriginHeaders:
         """The fields of requests to the origins of the service with this name."""
@@ -141,8 +139,7 @@ class Services:
             )
         self.table = table
         self.protection = protection
-        for subscriber in self._subscribers:
-            subscriber()
+        self._on_change()
 
 
 def _read_headers(headers: OriginHeaders, file: str) -> None:

@@ -1,1 +1,6 @@
-"""The public port: HTTP for viewers. `server` has the phases of a request; the other modules do their work."""
+"""The public port: HTTP for viewers. `server` takes each request through its phases, which are the files beside it.
+
+    parser → gate (with authorization and shedding) → objects (with admission, editor and delivery) → counting
+
+The subfolders have the parts that these phases use.
+"""

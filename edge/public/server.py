@@ -102,7 +102,7 @@ class PublicServer:
             authorizer=features.authorizer,
             caps=features.caps,
             is_watching=features.sessions.is_watching if features.sessions else lambda _: True,
-            sessions=features.sessions.audience.session_queue if features.sessions else SessionQueue(),
+            sessions=features.sessions.overload.session_queue if features.sessions else SessionQueue(),
         )
 
     async def handle(self, received: web.BaseRequest, address: str = "") -> web.StreamResponse:
@@ -170,7 +170,7 @@ class PublicServer:
         """The condition of this node now."""
         if self.features.sessions is None:
             return GateSnapshot(self.draining)
-        policy = self.features.sessions.audience.policy
+        policy = self.features.sessions.overload.policy
         return GateSnapshot(self.draining, not policy.admits_all, policy.refuses_media)
 
     async def ask(self, request: Request, questions: Sequence[Question]) -> Response | None:
@@ -211,7 +211,7 @@ class PublicServer:
             self._cache.counters.refused += 1
             return text_response(405, "use GET, HEAD or OPTIONS\n", {"Allow": "GET, HEAD, OPTIONS"})
         if path == ROUTE_PATH:
-            return self.routes.answer(request, features.sessions.place if features.sessions else None)
+            return self.routes.answer(request)
         if path == READY_PATH:
             reason = features.not_ready()
             return text_response(503 if reason else 200, f"{reason or 'ready'}\n")

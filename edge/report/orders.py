@@ -2,10 +2,9 @@
 
 from collections.abc import Callable
 
-from edge.decide.orders import cdn_changes, origin_changes
-from edge.decide.overload import override
+from edge.decide.orders.table import CDN_CHANGES, ORIGIN_CHANGES, OVERRIDES, SIGNING_KEYS
 from edge.gossip import GossipNode
-from edge.model import PURGE_BATCH_MAX, Durable, EventKind
+from edge.model import PURGE_BATCH_MAX, Durable
 from edge.node.orders import signing_key_orders
 from edge.node.orders.events import DurableEvents
 from edge.report.records import Event
@@ -29,8 +28,8 @@ class OrderWatch:
         self._started_s = events.wall_s()
         self._bodies = BoundedDict[str, str](_KEYS_MAX)  # by key; a renewal has the same body
         self._serial = 0
-        for orders in (override, origin_changes, cdn_changes, signing_key_orders):
-            events.subscribe(EventKind.OVERRIDE, orders.KEY_PREFIX, self._on_override)
+        for order_type in (OVERRIDES, ORIGIN_CHANGES, CDN_CHANGES, SIGNING_KEYS):
+            events.subscribe(order_type, self._on_override)
 
     def check_purges(self) -> None:
         """Sum up the purges and revocations that this node has accepted since the last call."""
@@ -58,14 +57,14 @@ class OrderWatch:
 
 
 def _describe(event: Durable) -> str:
-    if origin := origin_changes.parse_change(event):
+    if origin := ORIGIN_CHANGES.read(event):
         return f"{_DONE[origin.action]} origin {origin.server.name}"
-    if cdn := cdn_changes.parse_change(event):
+    if cdn := CDN_CHANGES.read(event):
         return f"{_DONE[cdn.action]} CDN {cdn.name}"
-    if event.key.startswith(signing_key_orders.KEY_PREFIX):
+    if SIGNING_KEYS.holds(event):
         action = {"": "removed", signing_key_orders.WITHDRAWN: "could not remove"}.get(event.body, "added")
         return f"{action} signing key {signing_key_orders.key_id_of(event)}"
-    if forced := override.parse_override(event):
+    if forced := OVERRIDES.read(event):
         if forced.level is None:
             return f"ended the forced monsoon level of {forced.target}"
         length = duration(max(0, forced.until_ms / 1000 - event.created_s))

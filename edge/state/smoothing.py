@@ -1,10 +1,15 @@
-"""A sum that forgets, to measure rates."""
+"""Means and sums that forget old values."""
 
 import math
 
 RATE_TAU_S = 3.0  # time constant of rates: a live segment is requested for a few seconds
 # Sums do not decay within this time, because that would double the cost of counting a request.
 _SAME_TIME_S = 0.001
+
+
+def smooth(mean: float, sample: float, elapsed_s: float, tau_s: float) -> float:
+    """An exponential moving average, moved towards a sample: by 63% of the way if the time constant has elapsed."""
+    return mean + (sample - mean) * (1 - math.exp(-elapsed_s / tau_s))
 
 
 class DecayingSum:

@@ -13,7 +13,7 @@ VIEW_AGE_S = (
     0.05  # thousands of load reports arrive each second; a new view for each would cost more than all answers
 )
 _NODES_FAST = 500  # up to so many, building a view and what is derived from it takes a few milliseconds
-_FAILING_HEALTH = 50  # of a node whose fills fail (`edge.state.overload.traffic.health`)
+_FAILING_HEALTH = 50  # of a node whose fills fail (`edge.decide.overload.judge`)
 _OTHERS_LOAD_MAX = 0.9  # viewers over capacity
 
 

@@ -25,7 +25,6 @@ from edge.config import (
 )
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable
-from edge.decide.overload.policy import DegradationPolicy
 from edge.decide.routing.zone_choice import ZoneChoice
 from edge.dns.explain import explain
 from edge.http.copied_urls import target_inside
@@ -52,14 +51,10 @@ from edge.node.readiness import ReadinessCheck
 from edge.node.routing.cdn_registry import CdnRegistry
 from edge.node.services import Services
 from edge.node.viewers.shared_tokens import SharedTokens
-from edge.public.admission import Sessions
 from edge.public.origins.peers import PeerAuth
-from edge.public.overload.caps import CapEnforcer
-from edge.public.overload.protection import Audience
+from edge.public.overload.protection import Overload
 from edge.public.routing.redirects import Routes
-from edge.public.shedding import LoadShedder
 from edge.public.viewers.geo import Locator
-from edge.public.viewers.quality import QualityMonitor
 from edge.report.draft import Draft
 from edge.report.records import Span
 from edge.state.orders.revocations import Revocations
@@ -83,9 +78,9 @@ def durable_events(bench=None):
 def durable_events_of(node):
     """The same for a given node."""
     store = OrderStore(Config(node=NodeConfig(name="pune")), node, Revocations(), lambda _: None)
-    purges = PurgeRunner(node, _cache(), store, lambda: None)
+    purges = PurgeRunner(node, _cache(), store, lambda: None, lambda origin: events.count(origin))  # noqa: PLW0108
     purges.start(NOTHING, has_objects=False, expects_others=False)
-    return DurableEvents(
+    events = DurableEvents(
         node,
         purges,
         CdnPurges(node, Cdns(lambda _: None), lambda: None),
@@ -93,6 +88,7 @@ def durable_events_of(node):
         lambda: None,
         target_of=partial(target_inside, ServiceIndex()),
     )
+    return events
 
 
 def monsoon_runner(bench, events, emitted=None, kubernetes=None):
@@ -102,8 +98,7 @@ def monsoon_runner(bench, events, emitted=None, kubernetes=None):
         MonsoonConfig(),
         node=bench.node,
         cache=cache,
-        load_shedder=_load_shedder(bench, cache),
-        has_lower=lambda _: False,
+        overload=_overload(cache),
         scheduled_growth=lambda: 0.0,
         lag=LagMeter(),
         events=events,
@@ -119,24 +114,28 @@ def prewarmer(bench, events):
         view=bench.node.view,
         cache=cache,
         backend=cache,
-        traffic=Traffic(),
-        policy=DegradationPolicy,
+        overload=_overload(cache),
+        schedule=schedule(bench, events),
         events=events,
         queries=_queries(bench),
     )
 
 
-def schedule_api(bench, events, emitted=None, **settings):
+def schedule(bench, events, configured=(), emitted=None, **settings):
     """`emitted` collects its events."""
-    schedule = Schedule(
+    return Schedule(
         ScheduleConfig(**settings),
+        configured,
         view=bench.node.view,
         events=events,
         wall=time.time,
         speed_up_gossip=lambda: bench.node.hasten(1.0),
         on_event=([] if emitted is None else emitted).append,
     )
-    return ScheduleApi(schedule, events, bench.node.view)
+
+
+def schedule_api(bench, events, emitted=None, **settings):
+    return ScheduleApi(schedule(bench, events, (), emitted, **settings), events, bench.node.view)
 
 
 def keyring_manager(bench, events):
@@ -169,11 +168,9 @@ def admin_sources(bench, events, **parts):
         "schedule": schedule_api(bench, events),
         "keys": keyring_manager(bench, events),
         "signing_keys": SigningKeysApi(bench.node.view, _queries(bench), _no_keys, events),
-        "origins": OriginRegistry(
-            bench.node, events, Services(), origins.configured, monitor.status, streams=streams
-        ),
+        "origins": OriginRegistry(events, Services(), origins.configured, monitor.status, streams=streams),
         "check_streams": streams.check,
-        "cdns": CdnRegistry(bench.node, events, Cdns(lambda _: None), lambda: Protection(ServiceTable())),
+        "cdns": CdnRegistry(events, Cdns(lambda _: None), lambda: Protection(ServiceTable())),
         "revocations": _revocations_api(bench, events),
         "dns": lambda address: explain(DnsConfig(), ZoneChoice(()), Locator(RoutingConfig()), {}, address),
         "report": _empty_report,
@@ -198,21 +195,9 @@ def _revocations_api(bench, events):
     )
 
 
+def _overload(cache):
+    return Overload(Config(node=NodeConfig(name="pune")), Traffic(), cache.live)
+
+
 def _cache():
     return create_cache(CacheSettings(origin="http://127.0.0.1:1"))
-
-
-def _load_shedder(bench, cache):
-    config, locator = Config(node=NodeConfig(name="pune")), Locator(RoutingConfig())
-    quality = QualityMonitor(
-        config.quality,
-        node=bench.node,
-        locator=locator,
-        own_place=("", ""),
-        on_event=lambda _: None,
-        reroutes={},
-    )
-    parts = {"audience": Audience(config, quality), "live": cache.live, "traffic": Traffic(), "cdns": None}
-    caps = CapEnforcer("pune", parts["audience"])
-    sessions = Sessions(config.admission, random.Random(1), routes=None, steering=None, caps=caps, **parts)
-    return LoadShedder("pune", random.Random(1), sessions=sessions, holds=cache.holds, **parts)

@@ -4,6 +4,7 @@ import orjson
 import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestServer
+from msgspec.json import encode
 
 from edge.cli.output import clock, date_and_clock
 from edge.decide.origins.moves import Move, Reason
@@ -150,12 +151,12 @@ async def test_moves_of_streams_are_listed_in_words(ask, monkeypatch):
     cases = [
         (
             "override",
-            move.body,
+            encode(move).decode(),
             f"gone at http://a since {clock(4)}; moved to http://b, which is not aligned",
         ),
-        ("override", back.body, "returned to its usual origin"),
+        ("override", encode(back).decode(), "returned to its usual origin"),
         ("override", '{"of":"a later version"}', '{"of":"a later version"}'),
-        ("user", back.body, back.body),
+        ("user", encode(back).decode(), encode(back).decode()),
     ]
     for kind, body, text in cases:
         event = EVENTS["events"][0] | {"kind": kind, "key": "stream/a.m3u8", "body": body}

@@ -9,7 +9,8 @@ import pytest
 
 from cache.fake_origin import SEGMENT
 from edge.config import TOKEN_FIELD
-from edge.node.orders.signing_key_orders import order_key
+from edge.decide.orders.table import SIGNING_KEYS
+from edge.node.orders.signing_key_orders import key_order
 from edge.public.signing.keys import public_part, read_keys
 from edge.state.viewers.token_use import WINDOW_S
 from http_client import fetch
@@ -175,7 +176,7 @@ async def test_secrets_and_invalid_keys_are_refused(start, http, tmp_path, old, 
 
 def order(node, key_id, jwk=None):
     """Create an order that has passed its checks."""
-    node.events.create_override(order_key("", key_id), json.dumps(jwk) if jwk else "", 600)
+    node.events.create(SIGNING_KEYS, key_order("", key_id, json.dumps(jwk) if jwk else ""), 600)
 
 
 async def test_key_that_another_with_its_id_has_replaced_is_not_confirmed(start, tmp_path, new, monkeypatch):

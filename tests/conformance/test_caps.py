@@ -109,7 +109,7 @@ async def test_running_sessions_are_paced_and_told_until_the_cap_ends(subject, s
     for path in ("/film/high.m3u8", paced[0]):
         assert (await subject.get(path)).headers.get(CMSD) in (None, RELEASED)
     assert await listed(subject, "/live/main.m3u8") == list(VARIANTS)
-    assert subject.node.serving.caps.refused == 0
+    assert subject.node.serving.enforcer.refused == 0
 
 
 async def test_a_rendition_that_the_origin_lists_late_is_not_paced(subject, origin):
@@ -126,13 +126,9 @@ async def test_a_rendition_that_the_origin_lists_late_is_not_paced(subject, orig
 
 
 async def test_withdrawn_renditions_and_higher_ones_are_refused_in_their_stream_only(subject, monkeypatch):
-    withdrawn = {"/live/low.m3u8"}
-    monkeypatch.setattr(
-        type(subject.node.serving.audience),
-        "withdrawn",
-        property(lambda _: withdrawn, lambda *_: None),
-        False,
-    )
+    monkeypatch.setattr(subject.node.monsoon, "update", lambda: None)
+    caps = subject.node.serving.overload.caps
+    caps.withdrawn = frozenset({"/live/low.m3u8"})
     assert await listed(subject, "/live/main.m3u8") == ["sound", "hevc", "low"]
     assert await listed(subject, "/other/main.m3u8") == list(VARIANTS)
     statuses = [(await subject.get(f"/live/{name}.m3u8")).status for name in VARIANTS]
@@ -150,7 +146,7 @@ async def test_withdrawn_renditions_and_higher_ones_are_refused_in_their_stream_
 
     health = subject.node.serving.health
     await until(shows_one_capped_viewer, every_s=0.5)
-    withdrawn.clear()
+    caps.withdrawn = frozenset()
     await until(lambda: _is_served(subject, "/live/high.m3u8"), every_s=0.1)
     await until_hint(subject, "/live/high.m3u8", RELEASED)
 

@@ -87,7 +87,7 @@ async def test_popularity_distinguishes_queries(subject):
 
 
 async def test_prewarming_fetches_the_object_of_a_query(subject, asked):
-    subject.node.prewarm.announcements.announce({"path": SEGMENT})
+    subject.node.schedule.announce({"path": SEGMENT})
     await until(lambda: subject.node.prewarm.counters.fetched == 1)
     await until(lambda: subject.node.backend.holds(SEGMENT))
     assert not subject.node.backend.holds(OTHER_SEGMENT)

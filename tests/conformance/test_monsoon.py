@@ -11,8 +11,7 @@ from aiohttp import ClientError, web
 from cache.fake_origin import ENDED_PLAYLIST
 from edge.decide.origins import link as origin_link
 from edge.decide.origins import outages
-from edge.decide.overload.signals import Side
-from edge.node.overload import monsoon
+from edge.decide.overload.shortages import Side, Signals
 from http_client import metric_lines
 from nginx.site import caches_of, fills_of
 from running_node import joined
@@ -125,10 +124,8 @@ async def test_failing_origin_changes_nothing_for_what_is_cached_or_works(subjec
 async def test_partition_caps_nobody(subject, origin, monkeypatch):
     """The signal is a mock; tests/netns has real partitions."""
     publish(origin, "/film", ENDED_PLAYLIST)
-    collect = monsoon.collect_signals
-    monkeypatch.setattr(
-        monsoon, "collect_signals", lambda *given: replace(collect(*given), side=Side.MINORITY)
-    )
+    collect = Signals.with_cluster
+    monkeypatch.setattr(Signals, "with_cluster", lambda *given: replace(collect(*given), side=Side.MINORITY))
     await until(lambda: subject.node.monsoon.level == 2)
     assert list(shortages(subject)) == ["partition"]
     assert subject.node.gossip.backup.wide
@@ -143,8 +140,8 @@ async def test_overloaded_node_serves_those_who_watch_a_film(subject, origin, mo
     publish(origin, "/film", ENDED_PLAYLIST)
     origin.serve("/film/hd/7.m4s", BODY)
     assert await has_hd(subject, "/film")
-    collect = monsoon.collect_signals
-    monkeypatch.setattr(monsoon, "collect_signals", lambda *given: replace(collect(*given), **signals))
+    collect = Signals.with_cluster
+    monkeypatch.setattr(Signals, "with_cluster", lambda *given: replace(collect(*given), **signals))
     await until(lambda: subject.node.monsoon.level == 4)
     assert (await subject.get("/film/hd/7.m4s")).body == BODY
     assert await has_hd(subject, "/film")
@@ -185,10 +182,10 @@ async def test_rendition_that_does_not_fit_is_withdrawn_and_returns(subject, ori
         origin.serve(f"{folder}/hd/index.m3u8", live_playlist(1), {"Cache-Control": "max-age=1"})
         assert await has_hd(subject, folder)
     ThinLink(origin, subject.node.member.name)
-    audience, restore = subject.node.serving.audience, origin_link._Backoff.pause_s
+    overload, restore = subject.node.serving.overload, origin_link._Backoff.pause_s
     monkeypatch.setattr(origin_link._Backoff, "pause_s", 1000)  # until the test has seen it
     async with repeating(lambda number: subject.get(f"/tv/hd/{number % 8}.m4s")):
-        await until(lambda: audience.withdrawn == {"/tv/hd/index.m3u8"})
+        await until(lambda: overload.caps.withdrawn == {"/tv/hd/index.m3u8"})
     await until(lambda: not fills_of(caches_of(subject.node)))  # its segments use the link no longer
 
     async def is_refused():

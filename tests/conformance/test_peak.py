@@ -4,13 +4,14 @@ import asyncio
 import itertools
 import time
 from collections import Counter
+from functools import partial
 
 import pytest
-from msgspec.structs import replace
 
 from conformance.conftest import BACKENDS
 from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
+from edge.state.overload.traffic import Served
 from programs import run_edge
 from public.signing.signer import HOST, Signer
 from public.test_admission import HLS, MAIN, MULTIVARIANT
@@ -39,19 +40,21 @@ class MockAudience:
     def __init__(self, subject, monkeypatch):
         self.viewers = 0
         self.node = subject.node
-        self.audience = subject.node.serving.audience
-        load = self.node.traffic.load
+        self.overload = subject.node.serving.overload
+        served = self.node.traffic.served
         monkeypatch.setattr(self.node.traffic, "viewer_count", lambda _: self.viewers)
-        monkeypatch.setattr(self.node.traffic, "load", lambda *given: replace(load(*given), kbps=self.kbps))
+        monkeypatch.setattr(self.node.traffic, "served", lambda now: served(now)._replace(kbps=self.kbps))
 
     async def grow_to(self, viewers):
         self.viewers = viewers
-        await until(lambda: (self.audience.load.streams, self.audience.load.capacity_max) == (viewers, 88))
+        await until(
+            lambda: (self.overload.judge.load.streams, self.overload.judge.load.capacity_max) == (viewers, 88)
+        )
         await asyncio.sleep(1)  # earlier leases end
 
     @property
     def kbps(self):
-        return self.viewers * (300 if self.audience.policy.cap_kbps else 3000)
+        return self.viewers * (300 if self.overload.policy.cap_kbps else 3000)
 
 
 async def begin(subject, target=MAIN):
@@ -64,12 +67,12 @@ async def test_nobody_is_refused_until_the_lowest_rendition_does_not_fit(subject
     whole = (await begin(subject, path)).body
     mock = MockAudience(subject, monkeypatch)
     await mock.grow_to(87)
-    await until(lambda: mock.audience.policy.cap_kbps == 300)
+    await until(lambda: mock.overload.policy.cap_kbps == 300)
     assert (await begin(subject, path)).body == whole  # so that its player can rise later
-    room = subject.node.serving.sessions.status()["room"]
+    room = subject.node.serving.sessions.status()
     assert (room["capacity"], room["capacity_max"], room["binding_max"]) == (10, 88, "bandwidth")
     assert subject.node.monsoon.shortages[0].remedy == "bitrates are capped at 300 kbit/s"
-    assert mock.audience.policy.admits_all
+    assert mock.overload.policy.admits_all
     shown = await run_edge("quality", "--admin", subject.node.member.admin)
     assert "88 fit at the lowest bitrate (limited by bandwidth)" in shown.output
     mock.viewers = 88
@@ -88,11 +91,14 @@ async def test_a_count_stays_a_limit_and_the_node_says_so(subject, monkeypatch, 
 @pytest.mark.parametrize(("enabled", "capacity_max"), [("true", 882), ("false", 0)])
 async def test_the_second_capacity_has_three_digits_and_needs_caps(running, enabled, capacity_max):
     node = await running.start("pune", admission__kbps="321000", monsoon__enabled=enabled)
-    audience = node.serving.audience
-    audience.session_bitrates.add("10.0.0.1", (300, 3000), 0)
-    load = audience.with_safe_capacity(replace(audience.load, streams=10, kbps=30_000), 0)
+    overload = node.serving.overload
+    overload.session_bitrates.add("10.0.0.1", (300, 3000), 0)
+    report = partial(
+        overload.judge.report, Served(10, 30_000, 0), 0, level=0, is_failing=False, is_draining=False
+    )
+    report()
     node.monsoon.update()
-    load = audience.with_safe_capacity(load, 0)
+    load = report()
     assert (load.capacity, load.capacity_max) == (100, capacity_max)
 
 
@@ -148,12 +154,12 @@ async def test_the_viewers_of_a_lost_node_get_in_at_a_lower_bitrate(
         await asyncio.gather(*map(begin, subjects))
         kept, lost = (MockAudience(subject, monkeypatch) for subject in subjects)
         await asyncio.gather(kept.grow_to(30), lost.grow_to(30))
-        before_kbps = await until(lambda: kept.audience.policy.cap_kbps)
+        before_kbps = await until(lambda: kept.overload.policy.cap_kbps)
         await running.crash(lost.node.member.name)
         await until(lambda: len(kept.node.gossip.view().alive) == 1)
         await kept.grow_to(60)
         assert {(await begin(subjects[0])).status for _ in range(10)} == {200}
-        await until(lambda: kept.audience.policy.cap_kbps < 0.6 * before_kbps)
+        await until(lambda: kept.overload.policy.cap_kbps < 0.6 * before_kbps)
 
 
 @pytest.mark.parametrize("backend", BACKENDS)

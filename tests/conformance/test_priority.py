@@ -32,7 +32,7 @@ async def measure(subject, queue_s):
     """Let a node with many viewers find that requests wait so long. Tests do not measure their own process."""
     for _ in range(2):
         await asyncio.sleep(0.01)
-        (await reported(subject.node)).serving.audience.on_strain(Strain(0.1, queue_s), 200)
+        (await reported(subject.node)).serving.overload.on_strain(Strain(0.1, queue_s), 200)
     subject.node.serving.on_event()
 
 
@@ -48,7 +48,7 @@ async def test_only_new_sessions_are_refused_and_only_while_it_is_behind(subject
         assert (answer.status, "Retry-After" in answer.headers) == (503, True)
     assert not [path for path in origin.counts if path.startswith("/other/")]
     assert [await status(subject, path, "watching") for path in (MAIN, RENDITIONS[0], SEGMENT)] == [200] * 3
-    assert (await reported(subject.node)).serving.sessions.refused == {"full": 4}
+    assert (await reported(subject.node)).serving.routes.refused == 4
     await measure(subject, queue_s=0)
     assert await status(subject, MAIN, "new") == 200
     assert caplog.text.count("more sessions arrive than this node") == 1
@@ -101,9 +101,9 @@ async def test_invalid_tokens_take_no_turns(backend, origin, running, http, tmp_
     signer = Signer(tmp_path)
     settings = signing(signer) | {"cache__origin": origin.url}
     async with started_zone(backend, running, http, tmp_path, ["127.0.0.1"], **settings) as (subject,):
-        audience = subject.node.serving.audience
-        audience.session_rate.per_s = 0.01
-        audience.session_queue.set_rate(0.01, time.monotonic())
+        overload = subject.node.serving.overload
+        overload.judge.session_rate.per_s = 0.01
+        overload.session_queue.set_rate(0.01, time.monotonic())
         subject.node.serving.on_event()
         tokens = enumerate(["a.b.c"] * 3 + [signer.token()] * 2)
         statuses = [
@@ -114,7 +114,7 @@ async def test_invalid_tokens_take_no_turns(backend, origin, running, http, tmp_
 
 async def test_prefetching_waits_for_live_segments(subject, origin):
     await measure(subject, queue_s=1)
-    subject.node.prewarm.announcements.announce({"path": MAIN})
+    subject.node.schedule.announce({"path": MAIN})
     subject.node.prewarm.update()
     assert (await subject.get(SEGMENT)).status == 200
     assert not origin.counts[MAIN]

@@ -175,7 +175,7 @@ async def test_quality_counts_a_session_that_a_proxy_spreads_once(start, get):
         for viewer in range(10):
             await asyncio.gather(*(get(one.url + SEGMENT, f"viewer-{viewer}") for one in pune.nodes))
         await asyncio.sleep(1)
-        places = node.serving.audience.quality.status()["places"]
+        places = node.serving.quality.status()["places"]
         return [(one["nodes"], one["sessions"]) for one in places] == [(3, 10)]
 
     await until(is_counted)

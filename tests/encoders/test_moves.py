@@ -6,7 +6,8 @@ import time
 
 import pytest
 
-from edge.decide.origins.moves import KEY_PREFIX, MOVE_TTL_S
+from edge.decide.orders.table import MOVES
+from edge.decide.origins.moves import MOVE_TTL_S
 from edge.decide.origins.playlist_watch import GIVE_UP_TARGETS, RETURN_S
 from edge.decide.rendezvous import rank_nodes
 from encoders.conftest import origins_of
@@ -34,7 +35,7 @@ def moves_of(node):
 
 
 def announced(node):
-    return [one for one in node.gossip.durables() if one.key.startswith(KEY_PREFIX)]
+    return [one for one in node.gossip.durables() if MOVES.holds(one)]
 
 
 @pytest.mark.nightly(but=["hls", "frozen"])

@@ -163,7 +163,7 @@ async def test_announced_content_is_fetched_after_an_hour_of_traffic(start_zones
         await asyncio.gather(crowd(start, busy, f"hls-{minute}"), asyncio.sleep(60))
     assert cold.prewarm.counters.fetched > fetched
     assert cold.prewarm.counters.refused["store"]
-    busy.prewarm.announcements.announce({"path": "/final/main.m3u8"})
+    busy.schedule.announce({"path": "/final/main.m3u8"})
     await asyncio.sleep(3)
     [announced] = cold.prewarm.status()["announced"]
     assert (announced["stored"], announced["waiting"], announced["failed"]) == (9, 0, {})

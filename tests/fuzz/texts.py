@@ -7,16 +7,15 @@ from edge.config import Config, RoutingConfig, SigningConfig, Source, load
 from edge.config.origin_headers import parse_origin_headers
 from edge.config.s3_keys import parse_s3_keys
 from edge.config.services import parse_services
-from edge.decide.orders import announced as schedule
 from edge.decide.orders import cdn_changes, origin_changes
 from edge.decide.orders import schedule as scheduled
-from edge.decide.overload import override
+from edge.decide.orders.table import ORDER_TYPES
 from edge.decide.viewers.places import parse_places
 from edge.http.cmcd import SESSION_MAX, cmcd_argument, parse, session_id
 from edge.model import ConfigError, Durable, EventKind
 from edge.nginx.access_log import AccessLog
 from edge.nginx.workers.counting import LogCounter
-from edge.public.routing.redirects import BadRouteRequestError, mark_as_moved, parse_route_request
+from edge.public.routing.route_query import BadRouteRequestError, mark_as_moved, parse_route_request
 from edge.public.signing.container import ContainerError, claim_for_prefix, parse_container
 from edge.public.signing.keys import Key, read_keys
 from edge.public.signing.token import TokenError, create_token, verify_token
@@ -226,16 +225,11 @@ def durable(data):
         event = msgspec.json.decode(data, type=Durable)
     except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return
-    for read in (
-        override.parse_override,
-        schedule.parse_announcement,
-        scheduled.parse_event,
-        origin_changes.parse_change,
-        cdn_changes.parse_change,
-    ):
-        if parsed := read(event):
-            again = Durable(event.kind, parsed.key, event.at, event.origin, event.ttl_s, parsed.body)
-            check(read(again) == parsed, "it changes if it is sent again")
+    for order_type in ORDER_TYPES:
+        if parsed := order_type.read(event):
+            key, body = order_type.write(parsed)
+            again = Durable(event.kind, key, event.at, event.origin, event.ttl_s, body)
+            check(order_type.read(again) == parsed, "it changes if it is sent again")
             if isinstance(parsed, scheduled.ScheduledEvent):
                 parsed.phase(WALL_MS, 600.0)
                 parsed.prefetch_round(WALL_MS, 600.0)

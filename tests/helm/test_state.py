@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from edge.decide.orders.origin_changes import parse_change
+from edge.decide.orders.table import ORIGIN_CHANGES
 from edge.kubernetes.orders_format import decode_orders, encode_orders
 from helm.render import CHART, mounts, render
 
@@ -46,7 +46,7 @@ def test_the_config_map_can_be_turned_off(value):
 def test_the_reference_shows_the_format():
     (text,) = re.findall(r"```json\n(.*?)```", (CHART / "REFERENCE.md").read_text("utf-8"), re.DOTALL)
     (event,) = decode_orders(text)
-    assert parse_change(event).action == "add"
+    assert ORIGIN_CHANGES.read(event).action == "add"
     assert encode_orders([event]) == text
 
 

@@ -1,5 +1,6 @@
 """The live page says which streams are stuck or moved, and which viewers are rerouted."""
 
+from edge.decide.orders.table import REROUTES
 from edge.decide.routing.reroutes import Reroute, Target
 from live_demo.browser import block_stream
 from live_demo.page_checks import overflowing_elements
@@ -42,7 +43,7 @@ async def test_streams_are_shown_as_text_and_stuck_ones_first(cluster, page):
 async def test_reroutes_are_shown_as_text(running, page):
     node = await running.start("mumbai")
     reroute = Reroute(("thane", f"<b>{'x' * 60}"), "pune", 4, 0, 0, 80, targets=(Target("goa", (1,)),))
-    node.events.create_override(reroute.key, reroute.body, 120)
+    node.events.create(REROUTES, reroute)
     await page.set_viewport_size({"width": 390, "height": 800})
     await page.goto(node.member.admin)
     text = await page.inner_text('#reroutes li[data-phase="trying"]')

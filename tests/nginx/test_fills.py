@@ -23,6 +23,7 @@ from edge.http.response import text_response
 from edge.nginx.folders import worker_of
 from edge.nginx.workers import pool
 from edge.nginx.workers.channel import Channel
+from edge.public.shedding import LoadShedder
 from needs import needs
 from nginx.conftest import MEDIA
 from nginx.site import (
@@ -114,7 +115,7 @@ async def test_workers_edit_the_playlists_of_new_sessions_without_showing_them_t
     origin.serve("/live/main.mpd", MPD, {"Cache-Control": "max-age=1"})
     node = await site.start_node(running)
     node.monsoon.order_override({"level": 1})
-    await until(lambda: node.serving.audience.zone_cap_kbps)
+    await until(lambda: node.serving.overload.caps.zone_kbps)
     for hls in await many_viewers(site, MAIN):
         assert (b"CONTENT-STEERING" in hls.body, b"v240/" in hls.body, b"v720/" in hls.body) == (
             True,
@@ -203,16 +204,18 @@ async def test_a_node_with_a_late_worker_refuses_recordings_only_on_an_order(sit
     publish(origin, 7, "#EXT-X-ENDLIST\n")
     await site.get(INDEX)
     workers_of(node)[0]._lag = type("Late", (), {"lag_s": 0.75})
-    await until(lambda: node.serving.audience.policy.level == 3)
+    await until(lambda: node.serving.overload.policy.level == 3)
     assert (await site.get(recording)).status == 200
     await purged(node, Purge("url", recording))
     node.monsoon.order_override({"level": 3})
     await until(lambda: all(one._local.snapshot.gate.refuses_media for one in workers_of(node)))
     assert [(await site.get(path)).status for path in (recording, SEGMENT)] == [503, 200]
-    assert (origin.counts[recording], node.serving.audience.shed["recorded"]) == (1, 1)
+    assert (origin.counts[recording], node.serving.overload.shed["recorded"]) == (1, 1)
 
 
-async def test_a_node_that_refuses_new_viewers_asks_its_main_process_only_about_them(site, running, origin):
+async def test_a_node_that_refuses_new_viewers_asks_its_main_process_only_about_them(
+    site, running, origin, monkeypatch
+):
     """Or each miss would cost most when the node is overloaded."""
     node, asked = await site.start_node(running), []
     publish(origin, 7)
@@ -220,7 +223,7 @@ async def test_a_node_that_refuses_new_viewers_asks_its_main_process_only_about_
     await until(lambda: node.traffic.requests_total == 1)
     node.monsoon.order_override({"level": 3})
     await until(lambda: all(one._local.snapshot.gate.is_degraded for one in workers_of(node)))
-    node.serving.load_shedder.shed = lambda request: asked.append(request.address)
+    monkeypatch.setattr(LoadShedder, "shed", lambda _, request: asked.append(request.address))
     for viewer in ("10.0.0.1", "10.0.0.2"):
         assert (await site.get(INDEX, X_Forwarded_For=viewer)).status == 200
     assert asked == ["10.0.0.2"]

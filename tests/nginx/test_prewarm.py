@@ -10,7 +10,7 @@ pytestmark = [pytest.mark.integration, needs("nginx")]
 
 async def test_announced_object_is_in_nginx_before_the_first_viewer(site, running, origin):
     node = await site.start_node(running)
-    node.prewarm.announcements.announce({"path": PLAYLIST})
+    node.schedule.announce({"path": PLAYLIST})
     await until(lambda: total(node, "nginx_warmed") == 1)
     await until(lambda: node.prewarm.counters.fetched == 2)
     answer = await site.get(SEGMENT)

@@ -31,7 +31,7 @@ async def test_refused_session_is_not_counted_and_others_continue(site, running)
         assert (await site.get(path, CMCD_Session='sid="a"')).status == 200
     await until(lambda: node.traffic.requests_total >= 5)
     assert viewers_of(node) == {"a", "b"}
-    await until(lambda: node.serving.sessions.refused["full"] == 2)
+    await until(lambda: node.serving.routes.refused == 2)
 
 
 async def test_bitrate_cap_applies_to_new_and_running_sessions(site, running):
@@ -67,9 +67,9 @@ async def test_cmcd_data_of_hits_is_evaluated(site, running):
             "CMCD_Status": "bs",
         }
         assert (await site.get(SEGMENT, **fields)).status == 200
-    await until(lambda: node.serving.audience.quality.meter.samples == 6)
-    caps, place = node.serving.audience.quality.caps, ("mumbai", "jio")
+    await until(lambda: node.serving.quality.meter.samples == 6)
+    caps, place = node.serving.quality.agreement, ("mumbai", "jio")
     await until(lambda: place in caps.stats and caps.stats[place].sessions == 6)
     assert (caps.stats[place].kbps, caps.stats[place].stalls) == (2400, 1.0)
-    await until(lambda: caps.cap(*place) == 1500)
+    await until(lambda: node.serving.overload.caps.kbps_at(place) == 1500)
     assert b"v720/" not in (await site.get(MAIN)).body

@@ -4,6 +4,7 @@ import time
 import orjson
 import pytest
 
+from edge.decide.orders.table import REROUTES
 from edge.decide.routing.reroutes import Phase, Reroute, Target
 from needs import needs
 from nginx.site import (
@@ -144,7 +145,7 @@ async def test_during_a_reroute_each_provider_gets_its_own_manifest(site, runnin
 
     assert await first_pathways() == ["pune", "pune"]
     reroute = Reroute(("west", "jio"), "west", 16, 0, 2**40, 80, Phase.MOVED, (Target("delhi", (3,), True),))
-    node.events.create_override(reroute.key, reroute.body, 120)
+    node.events.create(REROUTES, reroute)
     await until(has_moved)
     for _ in range(15):
         assert await first_pathways() == ["delhi", "pune"]

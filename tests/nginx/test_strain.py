@@ -93,10 +93,10 @@ async def test_a_strained_node_says_so_and_sends_only_new_viewers_elsewhere(runn
     for number in range(200):
         full.traffic.add_viewer(str(number), "", time.monotonic())
     for _ in range(10):
-        full.serving.audience.on_strain(Strain(processor=0.9), 200)
+        full.serving.overload.on_strain(Strain(processor=0.9), 200)
         await asyncio.sleep(0.5)
     assert other.gossip.view().node("pune").load.value.capacity <= 200
-    assert full.serving.sessions.status()["room"]["binding"] == "processor"
+    assert full.serving.sessions.status()["binding"] == "processor"
     for session, status in (("7", 200), ("new", 302)):
         headers = {"CMCD-Session": f'sid="{session}"'}
         async with http.get(full.member.public + MAIN, headers=headers, allow_redirects=False) as answer:

@@ -120,7 +120,7 @@ async def test_new_sessions_follow_one_decision_as_far_as_there_is_room(site, ru
         await until(all_are_counted)
     assert 300 <= statuses.count(200) <= 303
     assert len({one.headers["Retry-After"] for one in answers}) > 1
-    await until(lambda: node.serving.sessions.refused["full"] == statuses.count(503))
+    await until(lambda: node.serving.routes.refused == statuses.count(503))
     assert forwarded(node) < 250
     assert (await site.get(MAIN, X_Forwarded_For="10.0.1.99")).status == 200  # is watching
 

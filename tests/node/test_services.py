@@ -16,9 +16,11 @@ VOD = '[[services]]\nname = "vod"\npaths = ["/vod/"]\n'
 
 @asynccontextmanager
 async def running(file):
-    """The services of a file, and all names that subscribers have seen."""
-    services, seen = Services(str(file)), []
-    services.subscribe(lambda: seen.append([one.name for one in services.table.services]))
+    """The services of a file, and all names that `on_change` has seen."""
+    seen = []
+    services = Services(
+        str(file), on_change=lambda: seen.append([one.name for one in services.table.services])
+    )
     job = asyncio.create_task(services.run())
     yield services, seen
     job.cancel()

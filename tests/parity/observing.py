@@ -274,7 +274,7 @@ class Observer:
 
     def _counters(self):
         serving, traffic = self.pune.serving, self.pune.traffic
-        refused = serving.signing.refused | serving.places.refused | serving.load_shedder.refused
+        refused = serving.signing.refused | serving.places.refused | serving.overload.shed
         return Counter(refused | {"requests": traffic.requests_total, "bytes": traffic.bytes_total})
 
     def _outcome(self, row, answer, line):

@@ -8,7 +8,6 @@ import time
 from dataclasses import dataclass, field
 
 import pytest
-from msgspec.structs import replace
 
 from conformance.conftest import started
 from live_demo.browser import longest_stall_s
@@ -184,12 +183,12 @@ async def test_a_rendition_that_is_listed_late_stalls_nobody(subject, watchers):
 @pytest.mark.parametrize("players", [[("hls.js", HLS), ("dash.js", DASH)]], ids=["defaults"])
 async def test_players_make_room_for_a_crowd_and_return(subject, watchers, monkeypatch):
     """The crowd is a mock in the node's load: it wants four times the bandwidth, and uses 85%."""
-    load = subject.node.traffic.load
+    served = subject.node.traffic.served
     async with stalls_at_most(1, *(one.page for one in watchers)):
         since = time.monotonic()
         with monkeypatch.context() as crowd:
             crowd.setattr(
-                subject.node.traffic, "load", lambda *given: replace(load(*given), streams=350, kbps=255_000)
+                subject.node.traffic, "served", lambda now: served(now)._replace(viewers=350, kbps=255_000)
             )
             await asyncio.sleep(LONG_S)
         await time_return(watchers, RETURN_MAX_S + 30)
@@ -221,11 +220,11 @@ async def test_a_slow_link_makes_up_for_the_long_pauses(subject, watchers):
     "players", [[("hls.js", HLS), ("hls.js", HLS, {"errorPenaltyExpireMs": 10_000}), ("Shaka Player", HLS)]]
 )
 async def test_after_a_withdrawal_hls_js_needs_an_option(subject, watchers, monkeypatch):
-    withdrawn = {"/live/media_2.m3u8"}
-    fixed = property(lambda _: withdrawn, lambda *_: None)
-    monkeypatch.setattr(type(subject.node.serving.audience), "withdrawn", fixed, raising=False)
+    monkeypatch.setattr(subject.node.monsoon, "update", lambda: None)
+    caps = subject.node.serving.overload.caps
+    caps.withdrawn = frozenset({"/live/media_2.m3u8"})
     async with control_beside(watchers[0].page):
         await asyncio.sleep(SHORT_S)
-        withdrawn.clear()
+        caps.withdrawn = frozenset()
         await time_return(watchers, RETURN_MAX_S)
     assert [one.back_s <= RETURN_MAX_S for one in watchers] == [False, True, True]

@@ -36,7 +36,7 @@ async def signed_urls(request, mediamtx, running, http, tmp_path):
         token = signer.token(cdniuc=claim_for_prefix(f"{nodes[0].url}/live/"))
         yield [f"{node.url}{PLAYLIST}?{TOKEN_FIELD}={token}" for node in nodes]
         assert [(await node.get(PLAYLIST)).status for node in nodes] == [403] * 3
-        assert not any(count for one in nodes for count in one.node.monsoon.load_shedder.refused.values())
+        assert not any(count for one in nodes for count in one.node.monsoon.overload.shed.values())
 
 
 @pytest.mark.nightly(but="level 0")

@@ -7,7 +7,8 @@ import pytest
 
 from cache.fake_origin import SEGMENT
 from edge.decide.routing.query import RouteAnswer, RouteQuery
-from edge.http.response import Response
+from edge.decide.routing.sessions import Reason, Refused, Session, Way
+from edge.state.view import VIEW_AGE_S
 from wait import until
 
 MAIN, LOW, HIGH = "/live/main.m3u8", "/live/v240/playlist.m3u8", "/live/v720/playlist.m3u8"
@@ -117,14 +118,17 @@ async def test_route_prefers_a_node_with_capacity(running, get):
     await running.start("agra", node__capacity="1")
     assert (await get(pune, MAIN, "a"))[0] == 200
     await until(lambda: _viewers(pune) == 1 and _knows_load(pune, "agra"))
-    admit, query = pune.serving.sessions.place, RouteQuery(MAIN)
     by_hash = RouteAnswer("pune", pune.member.public, "choice 1 by hash")
-    other = admit(query, by_hash, lambda _: None)
-    assert isinstance(other, RouteAnswer)
-    assert other.node == "agra"
-    # The viewer sent there counts already.
-    await until(lambda: isinstance(admit(query, by_hash, lambda _: None), Response))
-    assert admit(query._replace(previous="pune"), by_hash, lambda _: None) is by_hash
+    new = Session(Way.ROUTED, RouteQuery(MAIN), chosen=by_hash)
+
+    def begin(session, method="GET"):
+        return pune.serving.routes.begin(pune._server._parser.parse_head(method, MAIN, "", {}), session)
+
+    assert begin(new, "HEAD").answer.node == "agra"
+    await asyncio.sleep(2 * VIEW_AGE_S)
+    assert begin(new).answer.node == "agra"  # no viewer follows a HEAD request, so there was still room
+    await until(lambda: begin(new) == Refused(Reason.FULL))  # the viewer sent there counts already
+    assert begin(new._replace(is_new=False)).answer is by_hash
 
 
 async def test_live_sessions_are_admitted_at_higher_load_than_recordings(running, get):
@@ -142,7 +146,7 @@ async def test_bandwidth_limits_the_published_capacity(running, get):
     for sid in "ab":
         for path in (MAIN, *[HIGH] * 20):
             assert (await get(pune, path, sid))[0] == 200
-    await until(lambda: pune.serving.audience.safe_load.limited_by == "bandwidth")
+    await until(lambda: pune.serving.overload.judge.capacity.limit == "bandwidth")
     load = pune.gossip.load_of("pune")
     assert load is not None
     assert load.capacity < 1000

@@ -1,31 +1,22 @@
 """Other CDNs that operators add, drain or remove while the cluster runs.
 
-Each change is a durable event of kind OVERRIDE with the key `cdns/NAME`. It counts more than the configuration, until
-it is reset. Settings that name files, such as those for signed URLs, can only be configured.
+A change counts more than the configuration, until it is reset. Settings that name files, such as those for signed URLs,
+can only be configured.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-import msgspec
-from msgspec import Struct
-
 from edge.config.cdns import CDNS_MAX, Cdn, cdn_fields, check_cdn
 from edge.config.tables import convert_table
 from edge.decide.orders.origin_changes import Action
-from edge.model import ConfigError, Durable, EventKind
+from edge.model import ConfigError
 
-KEY_PREFIX = "cdns/"
 SETTINGS = (
     *("url", "role", "percent", "max_mbps", "viewer_kbps", "session_s", "services"),
     *("check_path", "checks_access", "purge"),
 )
-
-
-class _Body(Struct, frozen=True):
-    action: Action
-    settings: dict[str, Any] = {}
 
 
 class CdnChange(NamedTuple):
@@ -35,16 +26,6 @@ class CdnChange(NamedTuple):
     action: Action  # "drain": it gets no new viewers, but is still checked; "reset": as configured
     settings: Mapping[str, Any]  # in place of the configured ones
     accepted_by: str = ""  # name of the node that accepted it
-
-    @property
-    def key(self) -> str:
-        """Key of its durable event."""
-        return KEY_PREFIX + self.name
-
-    @property
-    def body(self) -> str:
-        """Body of its durable event."""
-        return msgspec.json.encode(_Body(self.action, dict(self.settings))).decode()
 
     def apply(self, cdn: Cdn | None) -> Cdn | None:
         """The changed CDN; None if it is not used. Without a configured one, the settings must be complete.
@@ -72,17 +53,6 @@ def drained(cdn: Cdn) -> Cdn:
 def is_drained(cdn: Cdn) -> bool:
     """Whether no new viewers are sent there."""
     return cdn.role == "share" and not cdn.percent
-
-
-def parse_change(event: Durable) -> CdnChange | None:
-    """The change in a durable event; None if it holds none, or one that this version cannot read."""
-    if event.kind is not EventKind.OVERRIDE or not event.key.startswith(KEY_PREFIX):
-        return None
-    try:
-        body = msgspec.json.decode(event.body, type=_Body)
-    except msgspec.DecodeError:
-        return None
-    return CdnChange(event.key.removeprefix(KEY_PREFIX), body.action, body.settings, event.origin)
 
 
 def change_cdns(configured: Sequence[Cdn], changes: Iterable[CdnChange]) -> tuple[Cdn, ...]:

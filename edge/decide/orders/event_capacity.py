@@ -7,12 +7,13 @@ is checked on its own; the zones that it does not name share the remaining viewe
 """
 
 import math
+from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from statistics import median
 
 from edge.decide.orders.schedule import ScheduledEvent
-from edge.decide.overload.bandwidth_cap import MEDIA_SHARE
+from edge.decide.overload.thresholds import LINK_MEDIA
 from edge.state.view import ClusterView, NodeView
 
 # Bounds of `budget_factor`: even a zone without viewers of the event still prewarms what is popular.
@@ -23,14 +24,14 @@ _THOUSAND = 1_000
 
 
 @dataclass(frozen=True, slots=True)
-class Capacity:
+class ClusterCapacity:
     """Capacity of live nodes, in viewers."""
 
     total: int = 0
     safe: int = 0  # the part that capacity checks count on
     nodes: int = 0  # number of nodes
     node_capacity: int = 0  # median capacity of a node; 0: no node takes viewers
-    zones: Mapping[str, Capacity] = field(default_factory=dict)  # sorted by name
+    zones: Mapping[str, ClusterCapacity] = field(default_factory=dict)  # sorted by name
 
 
 @dataclass(frozen=True, slots=True)
@@ -63,7 +64,7 @@ class BitrateCheck:
     text: str
 
 
-def cluster_capacity(view: ClusterView, safe_load: float) -> Capacity:
+def cluster_capacity(view: ClusterView, safe_load: float) -> ClusterCapacity:
     """Capacity of all live nodes that take viewers, in total and by zone; `safe_load` is the share to count on."""
     zones: dict[str, list[int]] = {}
     for node in view.nodes:
@@ -71,7 +72,7 @@ def cluster_capacity(view: ClusterView, safe_load: float) -> Capacity:
             zones.setdefault(node.member.zone, []).append(capacity)
     by_zone = {zone: _sum(zones[zone], safe_load) for zone in sorted(zones)}
     total = _sum([capacity for capacities in zones.values() for capacity in capacities], safe_load)
-    return Capacity(total.total, total.safe, total.nodes, total.node_capacity, by_zone)
+    return ClusterCapacity(total.total, total.safe, total.nodes, total.node_capacity, by_zone)
 
 
 def needed_streams(event: ScheduledEvent, scale_up_minutes: float) -> int:
@@ -79,7 +80,7 @@ def needed_streams(event: ScheduledEvent, scale_up_minutes: float) -> int:
     return event.peak + math.ceil(event.growth_per_minute * scale_up_minutes)
 
 
-def zone_shares(event: ScheduledEvent, capacity: Capacity) -> dict[str, float]:
+def zone_shares(event: ScheduledEvent, capacity: ClusterCapacity) -> dict[str, float]:
     """Share of the event's viewers in each zone of the cluster and each zone that the event names, sorted by zone."""
     remaining = max(0.0, 1 - sum(event.zones.values()))
     others = {zone: its.total for zone, its in capacity.zones.items() if zone not in event.zones}
@@ -88,7 +89,23 @@ def zone_shares(event: ScheduledEvent, capacity: Capacity) -> dict[str, float]:
     return {zone: shares[zone] for zone in sorted(shares)}
 
 
-def check_capacity(needed: int, capacity: Capacity, safe_load: float) -> CapacityCheck:
+def expects_viewers(event: ScheduledEvent, capacity: ClusterCapacity, zone: str) -> bool:
+    """Whether the nodes of a zone have to prepare for an event or an announcement."""
+    if event.is_announcement:
+        return event.only_zone in ("", zone)
+    return zone_shares(event, capacity).get(zone, 1.0) > 0
+
+
+def expected_viewers(events: Iterable[ScheduledEvent], view: ClusterView) -> dict[str, float]:
+    """By zone, the viewers that some events expect there at their peaks."""
+    expected = defaultdict[str, float](float)
+    for event in events:
+        for zone, share in zone_shares(event, cluster_capacity(view, 1.0)).items():
+            expected[zone] += share * event.peak
+    return expected
+
+
+def check_capacity(needed: int, capacity: ClusterCapacity, safe_load: float) -> CapacityCheck:
     """Compare needed viewers with the safe capacity, and count the nodes to add."""
     missing = max(0, needed - capacity.safe)
     node_capacity = capacity.node_capacity
@@ -101,7 +118,7 @@ def check_bitrate(peak: int, view: ClusterView) -> BitrateCheck:
     loads = [node.load.value for node in view.nodes if node.load and node.takes_viewers]
     if not (loads and all(load.bandwidth_kbps for load in loads)):
         return BitrateCheck(None, "set admission.kbps on all nodes to see at which bitrate the peak fits")
-    kbps = int(MEDIA_SHARE * sum(load.bandwidth_kbps for load in loads) / max(1, peak))
+    kbps = int(LINK_MEDIA * sum(load.bandwidth_kbps for load in loads) / max(1, peak))
     text = f"the peak fits into the bandwidth at a mean of {kbps:,} kbit/s"
     admitted = sum(load.viewers_max for load in loads)
     if admitted < peak:
@@ -110,14 +127,14 @@ def check_bitrate(peak: int, view: ClusterView) -> BitrateCheck:
 
 
 def check_zones(
-    events: Iterable[ScheduledEvent], capacity: Capacity, scale_up_minutes: float, safe_load: float
+    events: Iterable[ScheduledEvent], capacity: ClusterCapacity, scale_up_minutes: float, safe_load: float
 ) -> dict[str, CapacityCheck]:
     """Check each zone for simultaneous events. Zones without nodes would get nodes of the cluster's median capacity."""
     needed: dict[str, float] = {}
     for event in events:
         for zone, share in zone_shares(event, capacity).items():
             needed[zone] = needed.get(zone, 0.0) + share * needed_streams(event, scale_up_minutes)
-    without_nodes = Capacity(node_capacity=capacity.node_capacity)
+    without_nodes = ClusterCapacity(node_capacity=capacity.node_capacity)
     return {
         zone: check_capacity(
             math.ceil(round(needed[zone], 3)), capacity.zones.get(zone, without_nodes), safe_load
@@ -126,7 +143,7 @@ def check_zones(
     }
 
 
-def budget_factor(events: Iterable[ScheduledEvent], capacity: Capacity, zone: str) -> float:
+def budget_factor(events: Iterable[ScheduledEvent], capacity: ClusterCapacity, zone: str) -> float:
     """Factor for the prewarm budget of a node in `zone` before these events; 1 without events.
 
     It is the zone's share of the viewers over its share of the nodes. So, apart from the bounds, the budgets of all
@@ -147,10 +164,10 @@ def _capacity_of(node: NodeView) -> int:
     return node.load.value.capacity if node.load and node.takes_viewers else 0
 
 
-def _sum(capacities: list[int], safe_load: float) -> Capacity:
+def _sum(capacities: list[int], safe_load: float) -> ClusterCapacity:
     total = sum(capacities)
     node_capacity = int(median(capacities)) if capacities else 0
-    return Capacity(total, int(total * safe_load), len(capacities), node_capacity)
+    return ClusterCapacity(total, int(total * safe_load), len(capacities), node_capacity)
 
 
 def _abbreviate(viewers: int) -> str:

@@ -1,30 +1,20 @@
 """Origins that operators add, drain or remove while the cluster runs.
 
-Each change is a durable event of kind OVERRIDE. Its key names service and origin: `origins/live/http://b:8080`, with an
-empty name for those of section `cache`. A change counts more than the configuration, until it is reset.
-Only the configuration can make an origin a bucket, so an added one never gets signed requests.
+A change counts more than the configuration, until it is reset. Only the configuration can make an origin a bucket, so
+an added one never gets signed requests.
 """
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from typing import Annotated, Literal, NamedTuple
+from typing import Literal, NamedTuple, get_args
 
-import msgspec
-from msgspec import Meta, Struct
-
-from edge.config.origins import PRIORITY_MAX, WEIGHT_MAX, OriginServer, parse_origins
+from edge.config.origins import OriginServer, parse_origins
 from edge.config.services import ServiceTable
-from edge.model import ConfigError, Durable, EventKind
+from edge.model import ConfigError
 
-KEY_PREFIX = "origins/"
 ORIGINS_MAX = 16  # of one service
 Action = Literal["add", "drain", "remove", "reset"]
-
-
-class _Body(Struct, frozen=True):
-    action: Action
-    priority: Annotated[int, Meta(ge=1, le=PRIORITY_MAX)] = 1
-    weight: Annotated[int, Meta(ge=1, le=WEIGHT_MAX)] = 1
+ACTIONS: tuple[Action, ...] = get_args(Action)
 
 
 class OriginChange(NamedTuple):
@@ -39,16 +29,6 @@ class OriginChange(NamedTuple):
     def used_server(self) -> OriginServer:
         """The origin as it is used."""
         return self.server if self.action == "add" else self.server._replace(weight=0)
-
-    @property
-    def key(self) -> str:
-        """Key of its durable event."""
-        return f"{KEY_PREFIX}{self.service}/{self.server.url}"
-
-    @property
-    def body(self) -> str:
-        """Body of its durable event."""
-        return msgspec.json.encode(_Body(self.action, self.server.priority, self.server.weight)).decode()
 
 
 def parse_url(url: str) -> str:
@@ -66,20 +46,6 @@ def parse_url(url: str) -> str:
         return parse_origins("", (url,))[0].url
     except ConfigError as error:
         raise ConfigError("url", error.problem, hint) from None
-
-
-def parse_change(event: Durable) -> OriginChange | None:
-    """The change in a durable event; None if it holds none, or one that this version cannot read."""
-    if event.kind is not EventKind.OVERRIDE or not event.key.startswith(KEY_PREFIX):
-        return None
-    service, _, url = event.key.removeprefix(KEY_PREFIX).partition("/")
-    try:
-        body = msgspec.json.decode(event.body, type=_Body)
-        if parse_url(url) != url:
-            return None
-    except msgspec.DecodeError, ConfigError:
-        return None
-    return OriginChange(service, OriginServer(url, body.priority, body.weight), body.action, event.origin)
 
 
 def change_origins(

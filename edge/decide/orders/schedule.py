@@ -1,20 +1,18 @@
-"""Scheduled events, e.g. a match: when it starts, how many viewers to expect, and which paths they will request.
+"""The entries of the timetable: scheduled events and announced paths.
 
-A scheduled event is stored as a durable event of kind SCHEDULE with the key `event:NAME`; any node accepts it. Nodes
-time their preparations by the cluster's clock, so that they start together even if some clocks are wrong.
+A scheduled event, such as a match, says when it starts, how many viewers to expect, and which paths they will request.
+An announcement is an event without an audience: it has one path, which nodes fetch at its start.
 """
 
+import math
 import re
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from enum import Enum
-from typing import Annotated
+from statistics import median
 
-import msgspec
-from msgspec import Meta, Struct
+from edge.model import ConfigError
+from edge.state.view import ClusterView
 
-from edge.model import BODY_MAX_BYTES, ConfigError, Count, Durable, EventKind
-
-KEY_PREFIX = "event:"
 PATHS_MAX = 8
 ZONES_MAX = 32
 PEAK_MAX = 10**10
@@ -22,19 +20,10 @@ PEAK_MAX = 10**10
 GROWTH_SHARE_DEFAULT = 0.044
 DURATION_DEFAULT_S = 4 * 3600
 DURATION_MAX_S = 2 * 86_400
+DELAY_MAX_S = 600  # a node that learns of an announcement later than this after its time ignores it
+_ZONE_MAX_BYTES = 63
 _PREFETCH_INTERVAL_MS = 30_000
 _NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")
-
-Share = Annotated[float, Meta(gt=0, le=1)]
-
-
-class _Body(Struct, frozen=True, omit_defaults=True):
-    at_ms: Count | None  # since 1970; None: withdrawn
-    peak: Count = 0
-    growth: Count = 0
-    for_s: Annotated[int, Meta(ge=1, le=DURATION_MAX_S)] = DURATION_DEFAULT_S
-    paths: Annotated[list[str], Meta(max_length=PATHS_MAX)] = []
-    zones: Annotated[dict[str, Share], Meta(max_length=ZONES_MAX)] = {}
 
 
 class Phase(Enum):
@@ -57,20 +46,9 @@ class ScheduledEvent:
     duration_s: int = DURATION_DEFAULT_S
     paths: tuple[str, ...] = ()  # to prefetch, not percent-decoded
     zones: dict[str, float] = field(default_factory=dict)  # share of the viewers; other zones share the rest
-    accepted_by: str = ""  # name of the node that accepted it
-
-    @property
-    def key(self) -> str:
-        """Key of its durable event."""
-        return KEY_PREFIX + self.name
-
-    @property
-    def body(self) -> str:
-        """Body of its durable event."""
-        body = _Body(
-            self.at_ms, self.peak, self.growth_per_minute, self.duration_s, list(self.paths), self.zones
-        )
-        return msgspec.json.encode(body).decode()
+    accepted_by: str = ""  # name of the node that accepted it; empty: it is from this node's settings
+    is_announcement: bool = False
+    only_zone: str = ""  # whose nodes fetch an announced path; empty: all nodes
 
     @property
     def ends_ms(self) -> int:
@@ -100,20 +78,39 @@ class ScheduledEvent:
         if wall_ms < first_ms:
             return -1
         if wall_ms >= at_ms:
-            return -((first_ms - at_ms) // _PREFETCH_INTERVAL_MS)
+            return math.ceil((at_ms - first_ms) / _PREFETCH_INTERVAL_MS)
         return (wall_ms - first_ms) // _PREFETCH_INTERVAL_MS
 
     def prefetch_round_ms(self, number: int, lead_s: float) -> int:
-        """When a prefetch round is due, milliseconds since 1970."""
+        """When a prefetch round is due, milliseconds since 1970. An announcement has only the one at its start."""
         at_ms = self.at_ms or 0
+        if self.is_announcement:
+            return at_ms
         return min(at_ms, at_ms - int(1000 * lead_s) + number * _PREFETCH_INTERVAL_MS)
+
+
+def create_announcement(path: str, zone: str, at_ms: int | None) -> ScheduledEvent:
+    """Return a validated announcement.
+
+    Raises:
+        ConfigError: `path` is not absolute, or `zone` is not a valid zone name.
+    """
+    if not path.startswith("/") or path.startswith("//"):
+        raise ConfigError("path", f"{path!r} is not an absolute path", "use a path such as /live/main.m3u8")
+    if ":" in zone or len(zone.encode()) > _ZONE_MAX_BYTES:
+        hint = f"use at most {_ZONE_MAX_BYTES} bytes and no colon"
+        raise ConfigError("zone", f"{zone!r} is not a valid zone name", hint)
+    name = f"{zone}:{path}"  # no scheduled event has such a name
+    return ScheduledEvent(
+        name, at_ms, duration_s=DELAY_MAX_S, paths=(path,), is_announcement=True, only_zone=zone
+    )
 
 
 def validate_event(event: ScheduledEvent) -> ScheduledEvent:
     """Return the event if it is valid.
 
     Raises:
-        ConfigError: a field is out of its bounds, or the event is too large for one durable event.
+        ConfigError: a field is out of its bounds.
     """
     if not _NAME.fullmatch(event.name):
         hint = "use up to 63 letters, digits, '.', '_' and '-', e.g. final"
@@ -128,9 +125,6 @@ def validate_event(event: ScheduledEvent) -> ScheduledEvent:
     if any(not path.startswith("/") or path.startswith("//") for path in event.paths):
         raise ConfigError("paths", "one of the paths is not absolute", "use paths such as /live/main.m3u8")
     _check_zones(event.zones)
-    if len(event.body) > BODY_MAX_BYTES:
-        hint = "name fewer paths or zones; a multivariant playlist is enough for all its renditions"
-        raise ConfigError("event", f"has {len(event.body)} bytes of at most {BODY_MAX_BYTES}", hint)
     return event
 
 
@@ -145,21 +139,11 @@ def _check_zones(zones: dict[str, float]) -> None:
         raise ConfigError("zones", f"the shares add up to {total:.3g}", "they must add up to 1 or less")
 
 
-def parse_event(event: Durable) -> ScheduledEvent | None:
-    """The scheduled event in a durable event; None if it holds none, or one that this version cannot read."""
-    if event.kind is not EventKind.SCHEDULE or not event.key.startswith(KEY_PREFIX):
-        return None
-    try:
-        body = msgspec.json.decode(event.body, type=_Body)
-        scheduled = ScheduledEvent(
-            event.key.removeprefix(KEY_PREFIX),
-            body.at_ms,
-            body.peak,
-            body.growth,
-            body.for_s,
-            tuple(body.paths),
-            body.zones,
-        )
-        return replace(validate_event(scheduled), accepted_by=event.origin)
-    except msgspec.DecodeError, ConfigError:
-        return None
+def cluster_clock_offset_s(view: ClusterView) -> float:
+    """How far the cluster's clock is ahead of this node's clock, in seconds.
+
+    The cluster's clock is the median of the clocks of all live nodes. It includes this node's own clock, so that every
+    node computes the same median and all start at the same time.
+    """
+    offsets = [node.link.clock_ahead_s for node in view.alive if node.link and node.name != view.self_name]
+    return median([0.0, *offsets])

@@ -1,1 +1,29 @@
-"""The subject "overload" of `edge.decide`."""
+"""Overload: how much a node can take, and what it does when something is short.
+
+At a peak, more viewers come than a node can serve. If it took them all, all would stall. So it protects those who
+are watching, in this order: new viewers go to other nodes, then bitrates are capped so that more viewers fit, and only
+then new viewers are refused. Nobody who is watching is refused, unless an operator overrides that.
+
+Routing knows nothing of processors or bandwidth. Each node turns all that limits it into a number of viewers, and
+gossips that as its capacity.
+
+Take a node with 100 Mbit/s, whose viewers want 2,000 kbit/s, of a stream with a lowest rendition of 420 kbit/s:
+
+- 50 viewers fit at the bitrate that they want. That is its `capacity`.
+- At the lowest rendition, each needs (420 + 20) / 0.88 = 500 kbit/s with requests and TCP. So 200 fit: `capacity_max`.
+- Viewer 51 goes to a node with room. If all nodes are as full, they take viewers evenly.
+- With 100 viewers, bandwidth is short. The node caps bitrates at 0.88 · 1,000 = 880 kbit/s, and is at level 1.
+- Viewer 201 is refused if no other node or CDN has room.
+
+Read the files in this order:
+
+1. `thresholds`: all values from which on a node counts as busy or full, each with its reason.
+2. `judge`: turns processor time, lag and bandwidth into a capacity, a rate of new sessions, and a health.
+3. `bandwidth_cap` and `fair_share`: the cap of one node, and how the nodes share a crowd.
+4. `admission`: whether a node has room. `edge.decide.routing.sessions` uses it to say where a session begins.
+5. `shortages`: the list of all that is short. From it follow the `level` of monsoon mode, the `policy` with the
+   remedies, and what operators see. An operator's `override` replaces the level.
+6. `caps`: the list of all bitrate caps, whatever their reasons.
+
+`edge.node.overload` measures, and calls these. `edge.public.overload` applies the results to requests.
+"""

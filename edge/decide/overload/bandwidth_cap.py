@@ -1,50 +1,52 @@
 """How many viewers fit into a node's bandwidth, and the bitrate cap with which more of them do.
 
-The cap begins as an equal share of the bandwidth, with which all viewers fit. Many use less than their share, so it
-rises while bandwidth is left, and falls again if that was too much. A node that is merely full needs no cap while other
-nodes take the new viewers.
+    cap = factor · bandwidth / viewers
+
+The factor begins at 0.88, with which all viewers fit: 100 viewers on 100 Mbit/s get 880 kbit/s. Many use less than
+their share, so the factor rises by half while bandwidth is left, and falls again if that was too much. After each rise
+that fails, the next one waits twice as long. A node that is merely full needs no cap while other nodes take the new
+viewers.
+
+Times are counted in dwells of `monsoon.dwell_s`.
 """
 
 import math
 from typing import NamedTuple
 
 from edge.config import MonsoonConfig
+from edge.decide.overload.thresholds import LINK_CONGESTED, LINK_IDLE, LINK_MEDIA, LINK_ROOM
 from edge.state.reports import round_to_two_digits
+from edge.state.smoothing import smooth
 
-# Shares of the bandwidth
-MEDIA_SHARE = 0.88  # the rest is for TCP and TLS, and for players that fill their buffers
-_CONGESTED = 0.93
-_ROOM_BELOW = 0.8
-_IDLE_BELOW = 0.5  # above this, players may choose less than they want
 # Time constants
 _PRESENT_S = 4.0  # segments make the traffic swing
 _WANTED_RISE_S = 10.0  # players that start fill their buffers, so the bitrate of a moment says little
 _WANTED_FALL_S = 20.0
 _WANTED_FALL_BUSY_S = 300.0
-# Shares of `load_full`
+# Shares of `monsoon.load_full`
 _EARLY_AT = 0.86  # begins the cap while the whole cluster fills
 _ENDS_AT = 0.9
 _REQUESTS_KBPS = 20  # of playlists and HTTP headers for a viewer, whatever the bitrate
 _RUSH = 1.1  # viewers over their smoothed number; new ones begin at a low bitrate
-_STEP = 1.5
-_FACTOR_MAX = 4.0  # the cap over the equal share; above this, it limits hardly anybody
-_HOLD_MAX = 16  # dwells
-_FALL_MIN = 1.1  # factors by which the cap changes; each change is an event
+_STEP = 1.5  # of the factor
+_FACTOR_MAX = 4.0  # above this, the cap limits hardly anybody
+_PATIENCE_MAX = 16
+_FALL_MIN = 1.1  # factors by which the cap changes at least; each change is an event
 _RISE_MIN = 1.3
 _FOLLOW_DWELLS = 2.0  # until players have followed a cap
 
 
-class Usage(NamedTuple):
+class LinkUse(NamedTuple):
     """What a node serves at the moment."""
 
     viewers: int
     kbps: float
     capacity: int  # viewers, as configured; a cap would only add to a lack of processor time
-    growth: float = 1.0  # see `Growth`
+    growth: float = 1.0  # the factor by which the viewers will have grown once players have followed a cap
     may_cap: bool = True  # False: monsoon mode is off, or an override is in effect
 
 
-class CapacityCap:
+class BandwidthCap:
     """The cap of one node. Times are monotonic seconds.
 
     Args:
@@ -56,11 +58,11 @@ class CapacityCap:
         self._config = config
         self._bandwidth_kbps = bandwidth_kbps
         self._has_own_floor = config.ladder_kbps != MonsoonConfig().ladder_kbps or config.level_max <= 2
-        self.kbps: int | None = None
+        self.kbps: int | None = None  # the cap
         self.load = 0.0  # what viewers would use without a cap, over what there is
         self.viewers = math.inf  # who fit at the bitrates that they want
         self.viewers_max = math.inf  # who fit at the lowest bitrate
-        # Means of the viewers; 0: unknown
+        # Mean bitrates of the viewers' lowest and highest renditions, and without a cap; 0: unknown
         self._lowest_kbps = 0.0
         self._highest_kbps = 0.0
         self._wanted_kbps = 0.0
@@ -68,8 +70,10 @@ class CapacityCap:
         self._present_viewers = 0.0
         self._present_kbps = 0.0
         self._factor = 1.0
-        self._was_raised = False
-        self._hold = 1
+        self._was_raised = False  # at the last change of the factor
+        self._patience = 1  # multiplies the time before the factor rises
+        # The last times at which the estimates were updated, the factor changed, a cap was needed, viewers fitted
+        # without one, and the cap was clearly above its floor
         self._updated_at = -math.inf
         self._changed_at = -math.inf
         self._needed_at = -math.inf
@@ -83,21 +87,21 @@ class CapacityCap:
         self._lowest_kbps = lowest_kbps
         self._highest_kbps = highest_kbps
 
-    def update(self, usage: Usage, now: float) -> None:
+    def update(self, use: LinkUse, now: float) -> None:
         """Begin, change or end the cap, and find how many viewers fit."""
-        self._measure(usage, now - self._updated_at)
+        self._estimate_wanted(use, now - self._updated_at)
         self._updated_at = now
-        budget_kbps = self._bandwidth_kbps or self._wanted_kbps * usage.capacity
-        self.load = self._wanted_kbps * usage.viewers / budget_kbps if budget_kbps else 0.0
-        if budget_kbps and usage.may_cap:
-            self._update_cap(usage, budget_kbps, now)
+        budget_kbps = self._bandwidth_kbps or self._wanted_kbps * use.capacity
+        self.load = self._wanted_kbps * use.viewers / budget_kbps if budget_kbps else 0.0
+        if budget_kbps and use.may_cap:
+            self._update_cap(use, budget_kbps, now)
         else:
             self.kbps = None
-        if self.kbps is None or self.kbps > _STEP * self._floor_kbps:
+        if self.kbps is None or self._is_above_floor(self.kbps):
             self._above_floor_at = now
         if self._bandwidth_kbps:
             self.viewers = self._bandwidth_kbps / self._wanted_kbps if self._wanted_kbps else math.inf
-            at_lowest = self._bandwidth_kbps / self._least_kbps(now) if usage.may_cap else 0.0
+            at_lowest = self._bandwidth_kbps / self._least_kbps(now) if use.may_cap else 0.0
             self.viewers_max = max(self.viewers, at_lowest)
 
     @property
@@ -107,6 +111,7 @@ class CapacityCap:
 
     @property
     def _floor_kbps(self) -> float:
+        """The lowest cap: the lowest rendition, or else the cap of the highest level that is allowed."""
         config = self._config
         if self._follows_ladder:
             return self._lowest_kbps
@@ -114,7 +119,12 @@ class CapacityCap:
 
     @property
     def _viewer_kbps(self) -> float:
+        """What each viewer gets at present."""
         return self._present_kbps / max(1.0, self._present_viewers)
+
+    def _is_above_floor(self, kbps: float) -> bool:
+        """Whether a cap can fall by a whole step."""
+        return kbps > _STEP * self._floor_kbps
 
     def _least_kbps(self, now: float) -> float:
         """The bandwidth that each viewer needs at least.
@@ -122,87 +132,96 @@ class CapacityCap:
         Playlists state peak bitrates, and some players follow no cap. So it is measured once the cap is at its floor.
         The reserves stay: on a full link each viewer gets less, which must not look like room for more of them.
         """
-        dwells = (now - self._above_floor_at) / self._config.dwell_s
-        is_measured = dwells >= (1 if self._viewer_kbps < self._lowest_kbps else _FOLLOW_DWELLS)
+        dwells_at_floor = (now - self._above_floor_at) / self._config.dwell_s
+        has_followed = self._viewer_kbps < self._lowest_kbps
+        is_measured = dwells_at_floor >= (1 if has_followed else _FOLLOW_DWELLS)
         media_kbps = max(self._viewer_kbps, self._lowest_kbps / 2) if is_measured else self._lowest_kbps
-        kbps = (media_kbps + _REQUESTS_KBPS) / MEDIA_SHARE
-        return max(kbps, 0 if self._follows_ladder else self._config.ladder_kbps)
+        kbps = (media_kbps + _REQUESTS_KBPS) / LINK_MEDIA
+        return kbps if self._follows_ladder else max(kbps, self._config.ladder_kbps)
 
-    def _measure(self, usage: Usage, elapsed_s: float) -> None:
-        """Estimate what viewers want. A full link hides it, since players adapt: so it is remembered from before."""
-        weight = 1 - math.exp(-elapsed_s / _PRESENT_S)
-        self._present_viewers += (usage.viewers - self._present_viewers) * weight
-        self._present_kbps += (usage.kbps - self._present_kbps) * weight
-        kbps = usage.kbps / usage.viewers if usage.viewers else 0.0
-        if not (usage.viewers and usage.may_cap):
-            self._wanted_kbps = kbps
-        elif not self._wanted_kbps:
-            self._wanted_kbps = max(kbps, self._highest_kbps if self._bandwidth_kbps else 0)
+    def _estimate_wanted(self, use: LinkUse, elapsed_s: float) -> None:
+        """Estimate the bitrate that viewers want. A cap or a full link hides it, so it is remembered from before."""
+        self._present_viewers = smooth(self._present_viewers, use.viewers, elapsed_s, _PRESENT_S)
+        self._present_kbps = smooth(self._present_kbps, use.kbps, elapsed_s, _PRESENT_S)
+        latest_kbps = use.kbps / use.viewers if use.viewers else 0.0
+        if not (use.viewers and use.may_cap):
+            self._wanted_kbps = latest_kbps
+        elif not self._wanted_kbps:  # the first estimate errs on the high side
+            self._wanted_kbps = max(latest_kbps, self._highest_kbps if self._bandwidth_kbps else 0)
         else:
             kbps = self._viewer_kbps
-            tau_s = _WANTED_RISE_S if kbps > self._wanted_kbps else self._wanted_fall_s(usage)
-            weight = 1 - math.exp(-elapsed_s / tau_s)
             if self.kbps is None:
-                self._wanted_kbps += (kbps - self._wanted_kbps) * weight
-            # A download is forgotten as soon as it ends.
+                tau_s = _WANTED_RISE_S if kbps > self._wanted_kbps else self._wanted_fall_s(use)
+                self._wanted_kbps = smooth(self._wanted_kbps, kbps, elapsed_s, tau_s)
+            # Only a download takes more than the highest rendition. It is forgotten as soon as it ends.
             self._wanted_kbps = min(self._wanted_kbps, max(kbps, self._highest_kbps or math.inf))
 
-    def _wanted_fall_s(self, usage: Usage) -> float:
-        """The fuller the link, the less a low bitrate says about what viewers want."""
+    def _wanted_fall_s(self, use: LinkUse) -> float:
+        """How slowly the estimate falls. The fuller the link, the less a low bitrate says about what viewers want."""
         if not self._bandwidth_kbps:
             return _WANTED_FALL_S
         used = self._present_kbps / self._bandwidth_kbps
-        if used >= MEDIA_SHARE:
+        if used >= LINK_MEDIA:
             return math.inf
-        is_rush = usage.viewers > _RUSH * self._present_viewers
-        return _WANTED_FALL_BUSY_S if used >= _IDLE_BELOW or is_rush else _WANTED_FALL_S
+        is_rush = use.viewers > _RUSH * self._present_viewers
+        return _WANTED_FALL_BUSY_S if used >= LINK_IDLE or is_rush else _WANTED_FALL_S
 
-    def _update_cap(self, usage: Usage, budget_kbps: float, now: float) -> None:
+    def _update_cap(self, use: LinkUse, budget_kbps: float, now: float) -> None:
+        """Begin the cap at once if the link is far too full, and else once it has been too full for `smoothing_s`."""
         config = self._config
         used = self._present_kbps / budget_kbps
-        share_kbps = budget_kbps / max(1, usage.viewers * usage.growth)
-        full = config.load_full * (_EARLY_AT if usage.growth > 1 else 1)
-        is_busy = max(self._present_kbps, usage.kbps) >= _IDLE_BELOW * budget_kbps
+        share_kbps = budget_kbps / max(1, use.viewers * use.growth)
+        full = config.load_full * (_EARLY_AT if use.growth > 1 else 1)
+        is_busy = max(self._present_kbps, use.kbps) >= LINK_IDLE * budget_kbps
         is_far_over = is_busy and self.load >= _STEP * config.load_full
-        will_be_over = usage.growth > 1 and min(used, self.load) * usage.growth >= full
+        will_be_over = use.growth > 1 and min(used, self.load) * use.growth >= full
         # Players that absorb a small shortage lose less than with a cap, which costs all of them a rendition.
-        is_over = is_far_over or will_be_over or (self.load >= config.load_full and used >= _ROOM_BELOW)
+        is_over = is_far_over or will_be_over or (self.load >= config.load_full and used >= LINK_ROOM)
         self._fitted_at = min(self._fitted_at, now) if is_over else now
-        if self.load * usage.growth >= _ENDS_AT * full:
+        if self.load * use.growth >= _ENDS_AT * full:
             self._needed_at = now
         if self.kbps is not None:
-            self._adjust(used, share_kbps, now)
-            if self._factor > _FACTOR_MAX:
-                self._wanted_kbps = self._viewer_kbps
-            if now - self._needed_at >= config.dwell_s or self._factor > _FACTOR_MAX:
-                self.kbps = None
-                self._fitted_at = now
+            self._adjust_factor(used, share_kbps, now)
+            self._follow_or_end(self.kbps, share_kbps, now)
         elif is_far_over or now - self._fitted_at >= config.smoothing_s:
-            self.kbps = 0
             self._above_floor_at = now
             self._changed_at = now
-            self._factor = MEDIA_SHARE
+            self._factor = LINK_MEDIA
             self._was_raised = False
-            self._hold = 1
-        if self.kbps is None:
-            return
+            self._patience = 1
+            self.kbps = round_to_two_digits(self._cap_for(share_kbps))
+
+    def _cap_for(self, share_kbps: float) -> float:
+        """The cap by the formula; the floor, if it is within a step of that."""
         kbps = self._factor * share_kbps
-        kbps = kbps if kbps > _STEP * self._floor_kbps else self._floor_kbps
-        if not self.kbps / _FALL_MIN <= kbps <= self.kbps * _RISE_MIN:
+        return kbps if self._is_above_floor(kbps) else self._floor_kbps
+
+    def _follow_or_end(self, cap_kbps: int, share_kbps: float, now: float) -> None:
+        """End a cap that is no longer needed, or limits nobody. Else change it, unless the change would be small."""
+        limits_nobody = self._factor > _FACTOR_MAX
+        if limits_nobody:
+            self._wanted_kbps = self._viewer_kbps
+        if limits_nobody or now - self._needed_at >= self._config.dwell_s:
+            self.kbps = None
+            self._fitted_at = now
+            return
+        kbps = self._cap_for(share_kbps)
+        if kbps < cap_kbps / _FALL_MIN or kbps > cap_kbps * _RISE_MIN:
             self.kbps = round_to_two_digits(kbps)
 
-    def _adjust(self, used: float, share_kbps: float, now: float) -> None:
-        """Change the factor by one step; `used` is the share of the bandwidth."""
+    def _adjust_factor(self, used: float, share_kbps: float, now: float) -> None:
+        """Lower the factor by a step on a congested link, or raise it on one with room. `used` is a share of it."""
         dwells = (now - self._changed_at) / self._config.dwell_s
-        can_fall = self._factor * share_kbps > _STEP * self._floor_kbps
-        # Near the limit, an attempt would stall viewers: they have no lower rendition to make room with.
-        can_rise = MEDIA_SHARE * share_kbps > _STEP * self._floor_kbps or used < _IDLE_BELOW
-        if used > _CONGESTED and can_fall and dwells >= (1 if self._was_raised else _FOLLOW_DWELLS):
+        can_fall = self._is_above_floor(self._factor * share_kbps)
+        # Near the floor, a rise that fails would stall viewers: they have no lower rendition to make room with.
+        can_rise = self._is_above_floor(LINK_MEDIA * share_kbps) or used < LINK_IDLE
+        if used > LINK_CONGESTED and can_fall and dwells >= (1 if self._was_raised else _FOLLOW_DWELLS):
             self._factor /= _STEP
             self._changed_at = now
-            self._hold = min(_HOLD_MAX, 2 * self._hold) if self._was_raised else self._hold
+            if self._was_raised:
+                self._patience = min(_PATIENCE_MAX, 2 * self._patience)
             self._was_raised = False
-        elif used < _ROOM_BELOW and can_rise and dwells >= _FOLLOW_DWELLS * self._hold:
+        elif used < LINK_ROOM and can_rise and dwells >= _FOLLOW_DWELLS * self._patience:
             self._factor *= _STEP
             self._changed_at = now
             self._was_raised = True

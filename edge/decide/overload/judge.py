@@ -1,46 +1,32 @@
-"""The safe load: how many viewers a node can serve at the moment, given its settings, bandwidth and processes.
+"""The judge of "too busy": how many viewers a node can serve, how fast it may begin sessions, and how healthy it is.
 
-A node reports it as its capacity, so routing, admission and monsoon mode need not know what limits it.
+It compares the work that was done with the processor time that it took, so it fits any machine. Work is counted in
+viewers: a rendition that is being filled costs as much as 4, and beginning one session each second as much as 10.
 """
 
 import math
-from dataclasses import dataclass
+from enum import StrEnum
 from typing import NamedTuple
 
+from edge.config import Config
+from edge.decide.overload import thresholds
+from edge.decide.overload.bandwidth_cap import BandwidthCap
+from edge.decide.overload.thresholds import FEW_VIEWERS, PROCESSOR_FULL, PROCESSOR_WITH_STARTS
 from edge.model import Load
+from edge.state.overload.session_queue import Arrivals
+from edge.state.overload.traffic import Served
+from edge.state.smoothing import smooth
 
-PROCESSOR_SAFE = 0.8  # share of its time up to which the busiest process, or all together, may work
-# Lag and processor time have other causes than viewers, too. Neither lowers the capacity below so many,
-FEW_VIEWERS = 100
-_LAG_CAPACITY_MIN = 0.1  # or, in the case of lag, this share of the configured viewers if that is less.
+_RENDITION_VIEWERS = 4
+_START_VIEWERS = 10
+# Time constants. Segments make the processor time swing.
+_CAPACITY_SMOOTHING_S = 3.0
+_RATE_SMOOTHING_S = 1.5
+_STEADY = 0.03  # share by which a steady number of viewers may change in a second
+# Reported figures change in steps, because each change moves viewers and is sent to the whole cluster.
+_CHANGE_MIN = 0.1  # of the estimated capacity
+_LAG_STEPS_MS = (0, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000)
 REFUSING_DIGITS = 3  # of a capacity from which on viewers are refused; two would waste up to 9%
-_RENDITION_VIEWERS = 4  # filling a rendition costs at least as much as so many viewers
-# Share of the time; below, what a node does anyway outweighs its viewers.
-_ESTIMATE_FROM = 0.3
-_ESTIMATE_UNTIL = 0.15
-_SMOOTHING_S = 3.0
-_STEADY = 0.03  # share by which the number of viewers may change in a second
-_CHANGE_MIN = 0.1  # of the estimate, since each change moves viewers and is sent to the whole cluster
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class NodeLimits:
-    """Configured limits of a node."""
-
-    viewers: int  # 0: it takes no viewers
-    lag_s: float = 0.25  # event-loop lag from which on it accepts no new viewers
-
-
-@dataclass(frozen=True, slots=True)
-class SafeLoad:
-    """The safe load of a node."""
-
-    capacity: int  # viewers
-    limited_by: str  # streams, bandwidth, lag, processor, queue or connections
-
-    def within_bandwidth(self, viewers: float, digits: int = 2) -> SafeLoad:
-        """The same, unless the bandwidth is enough only for fewer viewers."""
-        return SafeLoad(_round_down(viewers, digits), "bandwidth") if viewers < self.capacity else self
 
 
 class Strain(NamedTuple):
@@ -51,81 +37,219 @@ class Strain(NamedTuple):
     lacks_connections: bool = False
 
 
-def work_in_viewers(viewers: int, renditions: int) -> int:
-    """What running sessions cost. A node can be full with few viewers, if each watches another channel."""
-    return viewers + _RENDITION_VIEWERS * renditions
+class Limit(StrEnum):
+    """What limits a capacity. The values are labels of metrics."""
+
+    SETTING = "streams"  # `node.capacity`
+    BANDWIDTH = "bandwidth"
+    LAG = "lag"
+    PROCESSOR = "processor"
+    QUEUE = "queue"
+    CONNECTIONS = "connections"
+
+
+class Capacity(NamedTuple):
+    """How many viewers a node can serve at the moment."""
+
+    viewers: int
+    limit: Limit
+
+    def within_bandwidth(self, viewers: float, digits: int = 2) -> Capacity:
+        """This capacity, or a lower one if the bandwidth is enough only for so many `viewers`."""
+        return Capacity(_round_down(viewers, digits), Limit.BANDWIDTH) if viewers < self.viewers else self
+
+
+class Judge:
+    """Judges one node. Times are monotonic seconds."""
+
+    def __init__(self, config: Config) -> None:
+        self._admission = config.admission
+        self._viewers_max = config.node.capacity
+        self._measured = MeasuredCapacity(config.admission.lag_s)
+        self._by_strain: Capacity | None = None
+        self.bandwidth = BandwidthCap(config.monsoon, config.admission.kbps)
+        self.session_rate = SessionRate(config.admission.lag_s)
+        self.capacity = Capacity(config.node.capacity, Limit.SETTING)  # at the bitrates that viewers want
+        self.capacity_max = self.capacity  # at the lowest bitrate
+        self.load = Load(0, 0, 0, config.node.capacity, 0, 0)  # the last `report`
+
+    def on_strain(
+        self, strain: Strain, viewers: int, renditions: int, arrivals: Arrivals, now: float
+    ) -> None:
+        """Add the strain of the last second, and the work that has caused it."""
+        self._by_strain = self._measured.update(strain, viewers, now, renditions)
+        if self._admission.enabled:
+            self.session_rate.update(strain, _work(viewers, renditions), arrivals, now)
+
+    def report(
+        self, served: Served, lag_s: float, *, level: int, is_failing: bool, is_draining: bool
+    ) -> Load:
+        """Update the capacities, and return the load report for the cluster.
+
+        Args:
+            served: what the node serves now.
+            lag_s: of its event loop.
+            level: of monsoon mode.
+            is_failing: whether its fills fail.
+            is_draining: whether it must get no viewers, however it is doing.
+        """
+        bandwidth = self.bandwidth
+        of_processes = self._capacity_of_processes(served.viewers, lag_s)
+        self.capacity = of_processes.within_bandwidth(bandwidth.viewers)
+        self.capacity_max = self.capacity
+        if bandwidth.viewers_max > bandwidth.viewers:
+            self.capacity_max = of_processes.within_bandwidth(bandwidth.viewers_max, REFUSING_DIGITS)
+        self.load = Load(
+            streams=served.viewers,
+            kbps=served.kbps,
+            rps=served.rps,
+            capacity=self.capacity.viewers,
+            health=0 if is_draining else _health(lag_s, is_failing=is_failing),
+            lag_ms=max(step for step in _LAG_STEPS_MS if step <= lag_s * 1000),
+            level=level,
+            bandwidth_kbps=self._admission.kbps,
+            capacity_max=self.capacity_max.viewers
+            if self.capacity_max.viewers > self.capacity.viewers
+            else 0,
+        )
+        return self.load
+
+    def _capacity_of_processes(self, viewers: int, lag_s: float) -> Capacity:
+        """The capacity if bandwidth were unlimited: the lowest that the setting, the strain and the lag allow."""
+        capacities = [Capacity(self._viewers_max, Limit.SETTING)]
+        if viewers and self._by_strain:
+            capacities.append(self._by_strain)
+        if viewers and lag_s >= self._admission.lag_s:
+            few = min(FEW_VIEWERS, int(thresholds.FEW_VIEWERS_SHARE * self._viewers_max))
+            capacities.append(Capacity(max(viewers, few), Limit.LAG))
+        return min(capacities, key=lambda capacity: capacity.viewers)
 
 
 class MeasuredCapacity:
-    """Estimates from the strain with the present viewers how many a node can serve.
+    """Estimates the capacity from the strain with the present viewers.
 
-    A viewer who arrives costs as much as ten who watch. So the cost of a viewer is measured only while their number
-    is steady, and a burst of new ones fills the node only if it keeps it busy for some seconds.
+        capacity = viewers · PROCESSOR_FULL / processor time
+
+    If 1,000 viewers take 40% of the time, the allowed 80% carry 2,000. Viewers who are arriving cost far more than
+    those who watch, so the cost of a viewer is measured only while their number is steady. A burst of new ones fills
+    the node only if it keeps it busy for some seconds.
 
     Args:
-        queue_max_s: the waiting time from which on it takes no more.
+        queue_max_s: the waiting time of requests from which on the node is full.
     """
 
     def __init__(self, queue_max_s: float) -> None:
         self._queue_max_s = queue_max_s
         self._processor = 0.0  # smoothed
-        self._cost = 0.0  # share of the time for each viewer, smoothed; 0: not known
+        self._cost = 0.0  # processor time for the work of one viewer, smoothed; 0: not known
         self._last_viewers = 0
         self._last_at = -math.inf
         self._was_steady = False
-        self._estimate = 0  # 0: there is none
+        self._estimate = 0  # viewers; 0: processor time sets no limit
 
-    def update(self, strain: Strain, viewers: int, now: float, renditions: int = 0) -> SafeLoad | None:
-        """Add the strain of the last second, and return the limit that it sets, if any."""
-        weight = 1 - math.exp((self._last_at - now) / _SMOOTHING_S)
-        self._processor += (strain.processor - self._processor) * weight
-        work = work_in_viewers(viewers, renditions)
-        viewers_min = max(1, viewers + FEW_VIEWERS - work)
+    def update(self, strain: Strain, viewers: int, now: float, renditions: int = 0) -> Capacity | None:
+        """Add the strain of the last second, and return the capacity that it allows; None if it sets no limit."""
+        work = _work(viewers, renditions)
+        cost = self._measure_cost(strain.processor, viewers, work, now)
+        viewers_min = max(1, viewers + FEW_VIEWERS - work)  # the work of `FEW_VIEWERS` always fits
+        processor_min = (
+            thresholds.PROCESSOR_COUNTS_UNTIL if self._estimate else thresholds.PROCESSOR_COUNTS_FROM
+        )
+        if cost and self._processor >= processor_min:
+            work_max = PROCESSOR_FULL / cost
+            with_more = viewers + work_max - work  # further viewers may watch the present renditions
+            with_fewer = (
+                viewers * work_max / work
+            )  # viewers who leave take their share of the renditions along
+            estimate = max(viewers_min, with_more, with_fewer)
+            if abs(estimate - self._estimate) > _CHANGE_MIN * estimate:
+                self._estimate = _round_down(estimate, 2)
+        else:
+            self._estimate = 0
+        capacities = [Capacity(self._estimate, Limit.PROCESSOR)] if self._estimate else []
+        if strain.lacks_connections:
+            capacities.append(Capacity(max(viewers_min, viewers), Limit.CONNECTIONS))
+        elif strain.queue_s >= self._queue_max_s:
+            capacities.append(Capacity(max(viewers_min, viewers), Limit.QUEUE))
+        return min(capacities, key=lambda capacity: capacity.viewers, default=None)
+
+    def _measure_cost(self, processor: float, viewers: int, work: int, now: float) -> float:
+        """The processor time for the work of one viewer; 0 while that is not known."""
+        elapsed_s = now - self._last_at
+        self._processor = smooth(self._processor, processor, elapsed_s, _CAPACITY_SMOOTHING_S)
         is_steady = abs(viewers - self._last_viewers) <= _STEADY * viewers
-        has_few = 2 * work < FEW_VIEWERS
-        if has_few:
-            self._cost = 0.0
-        elif is_steady and self._was_steady:  # the strain may be a second older than the count
-            self._cost += (strain.processor / work - self._cost) * (weight if self._cost else 1.0)
+        can_measure = (
+            is_steady and self._was_steady
+        )  # twice, since the strain may be a second older than the count
         self._last_viewers = viewers
         self._last_at = now
         self._was_steady = is_steady
-        cost = max(
-            self._cost, self._processor / work if not has_few and self._processor >= PROCESSOR_SAFE else 0
-        )
-        if not cost or self._processor < (_ESTIMATE_UNTIL if self._estimate else _ESTIMATE_FROM):
-            self._estimate = 0
-        else:
-            # Further viewers may watch the present renditions. If viewers left, so would their share of these.
-            work_max = PROCESSOR_SAFE / cost
-            estimate = max(viewers_min, viewers + work_max - work, viewers * work_max / work)
-            if abs(estimate - self._estimate) > _CHANGE_MIN * estimate:
-                self._estimate = _round_down(estimate, 2)
-        limits = [SafeLoad(self._estimate, "processor")] if self._estimate else []
-        if strain.lacks_connections or strain.queue_s >= self._queue_max_s:
-            limits.append(
-                SafeLoad(max(viewers_min, viewers), "connections" if strain.lacks_connections else "queue")
-            )
-        return min(limits, key=lambda limit: limit.capacity, default=None)
+        if 2 * work < FEW_VIEWERS:  # so little work is not what takes the time
+            self._cost = 0.0
+            return 0.0
+        if can_measure and self._cost:
+            self._cost = smooth(self._cost, processor / work, elapsed_s, _CAPACITY_SMOOTHING_S)
+        elif can_measure:
+            self._cost = processor / work
+        if self._processor >= PROCESSOR_FULL:  # a busy node cannot wait for its viewers to become steady
+            return max(self._cost, self._processor / work)
+        return self._cost
 
 
-def compute_safe_load(
-    load: Load, lag_s: float, limits: NodeLimits, measured: SafeLoad | None = None
-) -> SafeLoad:
-    """The safe load with unlimited bandwidth; `lag_s` is the exact event-loop lag, which is rounded in `load`."""
-    safe = SafeLoad(limits.viewers, "streams")
-    if not load.streams or not limits.viewers:
-        return safe
-    if measured and measured.capacity < safe.capacity:
-        safe = measured
-    if lag_s >= limits.lag_s:
-        viewers = max(load.streams, min(FEW_VIEWERS, int(_LAG_CAPACITY_MIN * limits.viewers)))
-        if viewers < safe.capacity:
-            safe = SafeLoad(viewers, "lag")
-    return safe
+class SessionRate:
+    """How many sessions a node may begin each second, in the time that its running sessions leave.
+
+    A viewer who arrives fills a buffer, and may bring a new channel. So a rush can use up the processor long before
+    the node has too many viewers.
+
+        rate = (work · PROCESSOR_WITH_STARTS / processor time - work of running sessions) / 10
+
+    If the work of 800 viewers takes 45% of the time, the allowed 90% carry 1,600. The spare 800 begin 80 sessions.
+
+    Args:
+        queue_max_s: the waiting time of requests from which on no session begins.
+    """
+
+    def __init__(self, queue_max_s: float) -> None:
+        self._queue_max_s = queue_max_s
+        self._updated_at: float | None = None
+        self._processor = 0.0  # smoothed
+        self._work = 0.0  # of running and beginning sessions, smoothed
+        self.per_s = math.inf
+        self.is_behind = False  # then recordings and prefetching wait
+
+    def update(self, strain: Strain, running: int, arrivals: Arrivals, now: float) -> None:
+        """Add what has happened since the last call. `running` is the work of the running sessions."""
+        before, self._updated_at = self._updated_at, now
+        if before is None or now <= before:
+            return
+        elapsed_s = now - before
+        # What a node does anyway must not pass for the cost of its first viewers.
+        work = max(FEW_VIEWERS, running) + _START_VIEWERS * arrivals.begun / elapsed_s
+        self._work = smooth(self._work, work, elapsed_s, _RATE_SMOOTHING_S)
+        self._processor = smooth(self._processor, strain.processor, elapsed_s, _RATE_SMOOTHING_S)
+        affordable = self._work * PROCESSOR_WITH_STARTS / self._processor if self._processor else math.inf
+        # In a rush, `work` includes sessions that still wait, so too much seems affordable. One busy second ends it.
+        processor = max(self._processor, strain.processor) if arrivals.turned_away else self._processor
+        is_busy = processor >= PROCESSOR_WITH_STARTS or strain.queue_s >= self._queue_max_s
+        spare = 0.0 if is_busy else affordable - running
+        self.per_s = max(0.0, spare / _START_VIEWERS, FEW_VIEWERS - running)  # the first few always begin
+        self.is_behind = arrivals.turned_away > 0 or not self.per_s
+
+
+def _work(viewers: int, renditions: int) -> int:
+    """What running sessions cost. A node can be full with few viewers, if each watches another channel."""
+    return viewers + _RENDITION_VIEWERS * renditions
+
+
+def _health(lag_s: float, *, is_failing: bool) -> int:
+    """100 without lag, falling evenly to 0 with it; half of that while fills fail."""
+    harmless_s = thresholds.LAG_HARMLESS_S
+    lost = min(1.0, max(0.0, (lag_s - harmless_s) / (thresholds.LAG_USELESS_S - harmless_s)))
+    return round(100 * (1 - lost) * (0.5 if is_failing else 1))
 
 
 def _round_down(viewers: float, digits: int) -> int:
-    """To few digits, since each change is sent to the whole cluster; at least 1, since 0 means no viewers at all."""
+    """To so many significant digits; at least 1, since a capacity of 0 means that a node takes no viewers at all."""
     step: int = 10 ** max(0, len(str(int(viewers))) - digits)
     return max(1, int(viewers // step) * step)

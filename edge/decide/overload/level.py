@@ -1,15 +1,13 @@
-"""Monsoon mode: a state machine that turns measured signals into a mode and a degradation level without flapping.
+"""Monsoon mode: a state machine that sums up the shortages of a node as a mode and a level, without flapping.
 
     clear → watch → monsoon → recovering → clear
 
-From watch it may also return to clear, and from recovering to monsoon or watch.
+From watch it may also return to clear, and from recovering to monsoon or watch. The level is the highest that a
+shortage calls for, but changes are delayed:
 
-Three things prevent flapping:
-- Signals are smoothed, so a fault that lasts one second in three never looks like a permanent one.
-- Each condition has hysteresis: it ends at a better value than the one at which it began.
-- Changes are delayed. The level rises at the earliest `RISE_DELAY_S` after the last change, and a rise from clear goes
-  through watch. It falls once a lower level has been enough without a break: for `dwell_s` within monsoon and after
-  recovering, for half of it from monsoon to recovering, for twice that from watch to clear.
+- It rises at the earliest `RISE_DELAY_S` after the last change, and a rise from clear goes through watch.
+- It falls once a lower level has been enough without a break: for `dwell_s` within monsoon and after recovering, for
+  half of that from monsoon to recovering, and for twice that from watch to clear.
 
 An operator's override takes effect immediately. Meanwhile the state machine runs on in the background.
 """
@@ -17,20 +15,17 @@ An operator's override takes effect immediately. Meanwhile the state machine run
 import math
 from dataclasses import dataclass
 from enum import Enum
+from statistics import median_low
 from typing import NamedTuple
 
 from edge.config import MonsoonConfig
-from edge.decide.overload.signals import Side, Signals
+from edge.decide.overload.shortages import Shortage, ShortageFinder, Signals
+from edge.decide.overload.thresholds import LAST_RESORT_LEVEL, Cause
+from edge.state.view import ClusterView
 
 RISE_DELAY_S = 2.0
-_STEP_MAX_S = 1.0  # after a pause of the process, the next reading has no more weight than this time gives it
 _WATCH_DWELLS = 2.0  # stay in watch longer: it costs viewers nothing
 _MONSOON_DWELLS = 0.5  # leave monsoon sooner: from level 3 on it turns new viewers away
-# Hysteresis: a condition ends at this ratio of the value that began it.
-_LEAVE_RATIO = 0.5
-_LEAVE_RATIO_LOAD = 0.9
-# Loss is measured from some thirty probes. At low rates, chance alone halves and doubles it.
-_LEAVE_RATIO_LOW_LOSS = 0.25
 
 
 class Mode(Enum):
@@ -55,7 +50,7 @@ class State(NamedTuple):
 
 
 class RequiredLevel(NamedTuple):
-    """The level that the signals call for at one moment."""
+    """The level that the shortages call for at one moment."""
 
     severity: int  # as `State.severity`
     reason: str
@@ -64,13 +59,6 @@ class RequiredLevel(NamedTuple):
     def level(self) -> int:
         """0 to 4."""
         return max(0, self.severity - 1)
-
-
-class Condition(NamedTuple):
-    """The highest level that one signal calls for, and why."""
-
-    level: int
-    text: str
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,142 +76,21 @@ class Transition:
         old = self.before
         new = self.after
         modes = (
-            f"{old.mode.value} to {new.mode.value}"
-            if old.mode is not new.mode
-            else f"remains in {new.mode.value} mode"
+            f"remains in {new.mode.value} mode"
+            if old.mode is new.mode
+            else f"{old.mode.value} to {new.mode.value}"
         )
         return f"monsoon mode: {modes}, level {new.level}: {self.reason}"
 
 
-@dataclass(frozen=True, slots=True)
-class Rule:
-    """A condition that requires `level`. It begins when the smoothed signal reaches `enter`, and ends below `leave`."""
-
-    signal: str
-    level: int  # 0: watch only
-    enter: float
-    leave: float
-    text: str
-
-
-def build_rules(config: MonsoonConfig) -> tuple[Rule, ...]:
-    """All conditions but one: `ConditionTracker` also raises an overloaded node without alternatives to level 4."""
-    loss = 1 - config.quality_low
-    failures = config.origin_failures
-    lag_s = config.lag_high_s
-    loss_text = "{value:.0%} of probes are not answered"
-    fill_text = "{value:.0%} of fills fail at the origin"
-    lag_text = "the event loop is {value:.2f} s late"
-
-    def rule(signal: str, level: int, enter: float, text: str) -> Rule:
-        ratio = _LEAVE_RATIO_LOAD if "load" in signal else _LEAVE_RATIO
-        return Rule(signal, level, enter, enter * ratio, text)
-
-    return (
-        Rule("cut", 0, 0.5, 0.1, "the cluster is partitioned, {lost:.0%} of the members are lost"),
-        Rule("minority", 2, 0.85, 0.2, "this node is on the minority side of the partition"),
-        Rule("loss", 0, loss / 2, loss / 2 * _LEAVE_RATIO_LOW_LOSS, loss_text),
-        rule("loss", 1, loss, loss_text),
-        rule("origin", 0, failures / 5, fill_text),
-        rule("origin", 2, failures, fill_text),
-        Rule("thin_link", 2, 0.5, 0.2, "live segments arrive too slowly from the origin"),
-        Rule("capped", 1, 0.5, 0.2, "bitrates are capped for lack of bandwidth"),
-        rule("zone_load", 1, config.load_high, "the zone is at {value:.0%} of its capacity"),
-        rule("node_load", 3, config.load_full, "this node is at {value:.0%} of its capacity"),
-        rule("lag", 0, lag_s / 4, lag_text),
-        rule("lag", 3, lag_s, lag_text),
-        rule("lag", 4, 2 * lag_s, lag_text),
-    )
-
-
-def signal_values(signals: Signals) -> dict[str, float]:
-    """The signals by the names that rules use; higher values are worse."""
-    return {
-        "cut": float(signals.side is not Side.WHOLE),
-        "minority": float(signals.side is Side.MINORITY),
-        "loss": 1 - signals.quality,
-        "origin": signals.origin_failures,
-        "thin_link": float(signals.thin_link),
-        "capped": float(signals.capped),
-        "zone_load": signals.zone_load,
-        "node_load": signals.node_load,
-        "lag": signals.lag_s,
-    }
-
-
-class ConditionTracker:
-    """Smooths the signals and tracks which conditions they meet.
-
-    Args:
-        config: thresholds and smoothing.
-    """
-
-    def __init__(self, config: MonsoonConfig) -> None:
-        self._config = config
-        self._rules = build_rules(config)
-        self._values = dict.fromkeys(signal_values(Signals()), 0.0)
-        self._met: dict[Rule, None] = {}
-        self._lost_share = 0.0
-        self._updated_at: float | None = None
-
-    def update(self, signals: Signals, now: float) -> RequiredLevel:
-        """Add the signals measured at `now`, and return the level that they call for."""
-        step_s = 0.0 if self._updated_at is None else min(_STEP_MAX_S, max(0.0, now - self._updated_at))
-        self._updated_at = now if self._updated_at is None else max(self._updated_at, now)
-        weight = 1 - math.exp(-step_s / self._config.smoothing_s)
-        for name, value in signal_values(signals).items():
-            self._values[name] += (value - self._values[name]) * weight
-        if signals.side is not Side.WHOLE:
-            self._lost_share = signals.lost_share
-        self._met = {rule: None for rule in self._rules if self._is_met(rule)}
-        return self._required_level()
-
-    @property
-    def conditions(self) -> dict[str, Condition]:
-        """Those that are met, by signal; none if monsoon mode is off."""
-        values = self._values
-        lost = self._lost_share
-        return {
-            rule.signal: Condition(rule.level, rule.text.format(value=values[rule.signal], lost=lost))
-            for rule in self._met  # the rules of a signal are in order of level
-            if self._config.enabled
-        }
-
-    def _summary(self) -> str:
-        """The main values, as the reason while no condition is met."""
-        values = self._values
-        return (
-            f"{values['loss']:.0%} of probes are not answered, {values['origin']:.0%} of fills fail, "
-            f"the zone is at {values['zone_load']:.0%} of its capacity"
-        )
-
-    def _is_met(self, rule: Rule) -> bool:
-        value = self._values[rule.signal]
-        return value >= (rule.leave if rule in self._met else rule.enter)
-
-    def _required_level(self) -> RequiredLevel:
-        if not (worst := self.conditions):
-            return RequiredLevel(0, self._summary())
-        met = sorted(worst.values(), key=lambda condition: -condition.level)
-        level = met[0].level
-        overloaded = "node_load" in worst
-        if overloaded and ("minority" in worst or ("origin" in worst and worst["origin"].level >= 2)):
-            level = 4  # rejected viewers have no other node, or missing objects cannot be fetched
-        return RequiredLevel(
-            min(level, self._config.level_max) + 1, "; ".join(condition.text for condition in met)
-        )
-
-
 class Monsoon:
-    """The state machine of one node. Equal inputs give equal outputs.
-
-    Args:
-        config: thresholds, smoothing and dwell.
-    """
+    """The state machine of one node. Equal inputs give equal outputs."""
 
     def __init__(self, config: MonsoonConfig) -> None:
         self._dwell_s = config.dwell_s
-        self.tracker = ConditionTracker(config)
+        self._level_max = config.level_max
+        self._finder = ShortageFinder(config)
+        self.shortages: list[Shortage] = []
         self.automatic = State(Mode.CLEAR, 0)  # the state without an override
         self._changed_at = -math.inf  # last change of `automatic`
         self._lower_since: float | None = None  # since when a lower level has been enough
@@ -232,7 +99,8 @@ class Monsoon:
 
     def update(self, signals: Signals, now: float) -> Transition | None:
         """Process the signals measured at `now` (monotonic seconds), and return the transition that they cause."""
-        required = self.tracker.update(signals, now)
+        self.shortages = self._finder.update(signals, now)
+        required = self._required_level()
         reason = self._advance(required, now)
         override = signals.override
         if override is None or override.level is None:
@@ -248,6 +116,23 @@ class Monsoon:
         self.reason = reason
         return transition
 
+    def _required_level(self) -> RequiredLevel:
+        """The highest level that a shortage calls for. The reason names all that call for one, the worst first."""
+        levels = {shortage.cause: shortage.level for shortage in self.shortages if shortage.level is not None}
+        if not levels:
+            return RequiredLevel(0, self._finder.summary())
+        level = max(levels.values())
+        # It is worse to be full if refused viewers have no other node, or missing objects cannot be fetched.
+        if Cause.NODE_LOAD in levels and (
+            Cause.MINORITY in levels or levels.get(Cause.FAILING_FILLS, 0) >= 2
+        ):
+            level = LAST_RESORT_LEVEL
+        texts = {shortage.cause: shortage.what for shortage in self.shortages}
+        worst_first = sorted(levels, key=lambda cause: -levels[cause])
+        return RequiredLevel(
+            min(level, self._level_max) + 1, "; ".join(texts[cause] for cause in worst_first)
+        )
+
     def _advance(self, required: RequiredLevel, now: float) -> str:
         """Update `automatic`; the reason if it changed, else an empty string."""
         severity = self.automatic.severity
@@ -262,11 +147,9 @@ class Monsoon:
         self.automatic = after
         self._changed_at = now
         self._lower_since = None
-        return (
-            required.reason
-            if after.severity > severity
-            else f"conditions have been better for {better_s:.0f} s; {required.reason}"
-        )
+        if after.severity > severity:
+            return required.reason
+        return f"conditions have been better for {better_s:.0f} s; {required.reason}"
 
     def _next_state(self, required: RequiredLevel, now: float) -> State | None:
         """The state to change to, or None to stay."""
@@ -289,9 +172,30 @@ class Monsoon:
         return None
 
 
+class ZoneLevel(NamedTuple):
+    """The level of a zone."""
+
+    zone: str
+    level: int
+    nodes: int  # live nodes that report a load
+
+
+def zone_levels(view: ClusterView) -> list[ZoneLevel]:
+    """The level of each zone, sorted by zone.
+
+    It is the highest level that more than half of the zone's live nodes have reached, so that one faulty or overridden
+    node does not change it.
+    """
+    zones: dict[str, list[int]] = {}
+    for node in view.alive:
+        if node.load:
+            zones.setdefault(node.member.zone, []).append(node.level)
+    return [ZoneLevel(zone, median_low(levels), len(levels)) for zone, levels in sorted(zones.items())]
+
+
 def state_for_level(level: int) -> State:
     """The state that an override to `level` forces."""
-    return State(Mode.CLEAR if level == 0 else Mode.WATCH if level == 1 else Mode.MONSOON, level)
+    return State({0: Mode.CLEAR, 1: Mode.WATCH}.get(level, Mode.MONSOON), level)
 
 
 def _watch_or_clear(required: RequiredLevel) -> State:

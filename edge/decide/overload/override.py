@@ -1,29 +1,16 @@
-"""Overrides: an operator sets the degradation level of a node, a zone or the cluster for a limited time.
+"""Overrides: an operator sets the level of a node, a zone or the cluster for a limited time.
 
-An override is stored as a durable event of kind OVERRIDE. The key names its target: `monsoon/cluster`,
-`monsoon/zone/pune` or `monsoon/node/edge-3`. The body holds the level and the end: an event may not expire before the
-one that it replaces, so its own lifetime can be longer. If several overrides apply to a node, the most specific one
-wins.
+If several apply to a node, the most specific one wins.
 """
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import Annotated
 
-import msgspec
-from msgspec import Meta, Struct
+from edge.model import ConfigError
 
-from edge.model import ConfigError, Count, Durable, EventKind
-
-KEY_PREFIX = "monsoon/"
 LEVEL_MAX = 4
 SCOPES = ("node", "zone", "cluster")  # the most specific first
 _NAME_MAX_BYTES = 63
-
-
-class _Body(Struct, frozen=True):
-    level: Annotated[int, Meta(ge=0, le=LEVEL_MAX)] | None  # None: withdrawn
-    until_ms: Count  # since 1970
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,16 +22,6 @@ class Override:
     level: int | None  # 0 to 4; None: withdrawn
     until_ms: int  # end, milliseconds since 1970
     accepted_by: str = ""  # name of the node that accepted it
-
-    @property
-    def key(self) -> str:
-        """Key of its durable event."""
-        return f"{KEY_PREFIX}{self.scope}/{self.name}" if self.name else f"{KEY_PREFIX}{self.scope}"
-
-    @property
-    def body(self) -> str:
-        """Body of its durable event."""
-        return msgspec.json.encode(_Body(self.level, self.until_ms)).decode()
 
     @property
     def target(self) -> str:
@@ -72,19 +49,6 @@ def create_override(scope: str, name: str, level: int | None, until_ms: int) -> 
     if level is not None and not 0 <= level <= LEVEL_MAX:
         raise ConfigError("level", f"{level} is out of range", f"use 0 to {LEVEL_MAX}")
     return Override(scope, name, level, until_ms)
-
-
-def parse_override(event: Durable) -> Override | None:
-    """The override in a durable event; None if it holds none, or one that this version cannot read."""
-    if event.kind is not EventKind.OVERRIDE or not event.key.startswith(KEY_PREFIX):
-        return None
-    scope, _, name = event.key.removeprefix(KEY_PREFIX).partition("/")
-    try:
-        body = msgspec.json.decode(event.body, type=_Body)
-        valid = create_override(scope, name, body.level, body.until_ms)
-    except msgspec.DecodeError, ConfigError:
-        return None
-    return Override(valid.scope, valid.name, valid.level, valid.until_ms, event.origin)
 
 
 def active_override(overrides: Iterable[Override], node: str, zone: str, wall_ms: int) -> Override | None:

@@ -1,16 +1,17 @@
-"""The remedies that a node can apply, and which of them an operator's override to each level applies.
+"""The remedies that apply to a whole node. The cache has those for single streams and services.
 
-Without an override, `edge.decide.overload.shortages` chooses them. Routing uses only the level that a node reports.
+Each shortage has its own remedy, and no remedy reaches further than its shortage. Only an operator's override applies
+all remedies of a level, and only an override refuses viewers who are watching.
 """
 
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from edge.config import MonsoonConfig
+from edge.decide.overload.shortages import Shortage
+from edge.decide.overload.thresholds import LAST_RESORT_LEVEL, RESTRICTED_LEVEL, RESTRICTED_LOAD, Cause
 from edge.state.view import NodeView
 
-RESTRICTED_LEVEL = 3  # from this level on a node accepts new viewers only below `RESTRICTED_LOAD_MAX`
-RESTRICTED_LOAD_MAX = 0.9  # viewers over capacity
-_LAST_RESORT_LEVEL = 4  # at this level a node gets viewers only if no other node can take them
 RETRY_AFTER_S = 5  # the shortest at level 3; twice as long at level 4
 
 # Text of the 503 response, by the reason in `edge_monsoon_refused_total`.
@@ -27,9 +28,7 @@ class DegradationPolicy:
 
     level: int = 0
     cap_kbps: int | None = None  # bitrate cap
-    hides_renditions: bool = (
-        False  # new sessions do not learn of those above the cap, so they never play them
-    )
+    hides_renditions: bool = False  # new sessions do not learn of those above the cap
     stale_s: float = 0.0  # how long expired objects may be served while the origin fails
     cross_zone_fills: bool = True  # False: spare the origin; ask the zone first for what it has cached
     backup_channel: bool = False  # send urgent messages over the backup network too
@@ -64,7 +63,7 @@ class RequestInfo:
 
 def is_last_resort(node: NodeView) -> bool:
     """Whether a node gets viewers, and requests of other nodes, only if no other node can take them."""
-    return node.failing or node.level >= _LAST_RESORT_LEVEL
+    return node.failing or node.level >= LAST_RESORT_LEVEL
 
 
 def last_resort_reason(node: NodeView) -> str:
@@ -86,10 +85,43 @@ def policy_for_level(level: int, config: MonsoonConfig) -> DegradationPolicy:
         cross_zone_fills=not strict,
         backup_channel=strict,
         shed_recorded=restricted,
-        session_load_max=RESTRICTED_LOAD_MAX if restricted else None,
-        cached_only=level >= 4,
+        session_load_max=RESTRICTED_LOAD if restricted else None,
+        cached_only=level >= LAST_RESORT_LEVEL,
         retry_after_s=RETRY_AFTER_S * (level - 2) if restricted else 0,
     )
+
+
+def policy_for(shortages: Sequence[Shortage], level: int, config: MonsoonConfig) -> DegradationPolicy:
+    """The remedies for the shortages of a node that is at a level."""
+    found = {shortage.cause: shortage for shortage in shortages}
+    of_level = policy_for_level(level, config)
+    if Cause.OVERRIDE in found:
+        return of_level
+    if not (config.enabled and config.level_max):
+        return DegradationPolicy(level=level)
+    return DegradationPolicy(
+        level=level,
+        cap_kbps=found[Cause.BANDWIDTH].cap_kbps if Cause.BANDWIDTH in found else None,
+        backup_channel=Cause.MINORITY in found and config.level_max >= 2,
+        session_load_max=of_level.session_load_max,  # other nodes send none here at this level either
+        retry_after_s=of_level.retry_after_s,
+    )
+
+
+def with_remedies(
+    shortages: Sequence[Shortage], policy: DegradationPolicy, config: MonsoonConfig
+) -> list[Shortage]:
+    """The shortages that operators see, each with its remedy in words. The others only explain the level.
+
+    Those that call for a level are left out while the level cannot follow them: it is overridden, or limited to 0.
+    """
+    follows_rules = config.level_max > 0 and all(
+        shortage.cause is not Cause.OVERRIDE for shortage in shortages
+    )
+    explained = (
+        _explain(shortage, policy) for shortage in shortages if follows_rules or shortage.level is None
+    )
+    return [shortage for shortage in explained if shortage.remedy]
 
 
 def refusal_reason(policy: DegradationPolicy, request: RequestInfo) -> str:
@@ -103,3 +135,37 @@ def refusal_reason(policy: DegradationPolicy, request: RequestInfo) -> str:
     if policy.cached_only and not (request.playlist or request.cached or request.running):
         return "uncached"
     return ""
+
+
+def _explain(shortage: Shortage, policy: DegradationPolicy) -> Shortage:
+    """The shortage with what the policy does about it, if that is worth saying."""
+    capped = f"bitrates are capped at {policy.cap_kbps} kbit/s"
+    match shortage.cause:
+        case Cause.OVERRIDE:
+            remedies = [capped] if policy.cap_kbps else []
+            if not policy.cross_zone_fills:
+                remedies.append("the origin is spared")
+            remedies += _describe_refusals(policy)
+            return shortage._replace(
+                remedy="; ".join(remedies) or "no remedy is applied, whatever is measured"
+            )
+        case Cause.MINORITY:
+            return shortage._replace(
+                remedy="viewers stay on this side, and urgent messages use the backup path"
+            )
+        case Cause.LOSS if shortage.level:
+            return shortage._replace(remedy="none; viewers on the same network may lose packets, too")
+        case Cause.BANDWIDTH if policy.cap_kbps:
+            return shortage._replace(remedy=capped)
+        case Cause.NODE_LOAD | Cause.LAG if shortage.level:
+            return shortage._replace(remedy="; ".join(_describe_refusals(policy)), whom="new viewers")
+    return shortage
+
+
+def _describe_refusals(policy: DegradationPolicy) -> Iterator[str]:
+    if policy.shed_recorded:
+        yield "recordings are refused"
+    if policy.session_load_max is not None:
+        yield f"from a load of {policy.session_load_max:.0%}, new sessions go elsewhere or are refused"
+    if policy.cached_only:
+        yield "only running live streams are filled"

@@ -21,17 +21,17 @@ from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 from zlib import crc32
 
-from edge.decide.overload.policy import RESTRICTED_LEVEL, RESTRICTED_LOAD_MAX
+from edge.decide.overload.thresholds import RESTRICTED_LEVEL, RESTRICTED_LOAD
 from edge.decide.rendezvous import MASK, multiplier
-from edge.decide.routing.policy import (
+from edge.decide.routing.query import (
     BUSY_MARGIN,
     BUSY_PICKS,
     BUSY_RANKS,
     BUSY_SHARE,
     IDLE_LOAD,
+    RouteQuery,
     RoutingPolicy,
 )
-from edge.decide.routing.query import RouteQuery
 from edge.decide.routing.tiers import Group, Layout, Tier
 from edge.state.view import NodeView
 
@@ -102,7 +102,7 @@ class Candidates:
         self.loads[index] = viewers / capacity
         self._load_per_viewer[index] = 1 / capacity
         if load.level >= RESTRICTED_LEVEL:
-            self.new_viewer_limits[index] = RESTRICTED_LOAD_MAX
+            self.new_viewer_limits[index] = RESTRICTED_LOAD
         self._viewers[zone] += viewers
         self._capacity[zone] += capacity
 

@@ -30,8 +30,9 @@ class Need(Enum):
     FAILOVER = "failover"  # no node is available
 
 
-# The roles that meet the other needs, in the order of preference.
+# The roles that meet each need, in the order of preference.
 _ROLES = {
+    Need.SHARE: ("share",),
     Need.OVERFLOW: ("overflow",),
     Need.FAILOVER: ("failover", "overflow"),
 }
@@ -127,7 +128,8 @@ class CdnSelector:
 
     def __init__(self, cdns: Iterable[Cdn] = ()) -> None:
         self.states: tuple[CdnState, ...] = ()
-        self._overflowing: set[float] = set()  # load limits at which no node had room
+        self.needs = frozenset[Need]()  # that some CDN is meant for
+        self.overflowing: set[float] = set()  # load limits at which the last session has found no room
         self.replace(cdns)
 
     def replace(self, cdns: Iterable[Cdn]) -> None:
@@ -139,6 +141,8 @@ class CdnSelector:
             state.cdn = cdn
             states.append(state)
         self.states = tuple(states)
+        roles = {state.cdn.role for state in states}
+        self.needs = frozenset(need for need in Need if roles.intersection(_ROLES[need]))
 
     def choose(self, need: Need, query: CdnQuery, node: Membership, now: float) -> Cdn | None:
         """The CDN for a new session, and count it there; None if none is healthy and below its bound."""
@@ -167,21 +171,12 @@ class CdnSelector:
             and hash_fraction(f"{state.cdn.name} {shard}") * viewers < state.room(node, now)
         )
 
-    @property
-    def has_overflow(self) -> bool:
-        """Whether some CDN is meant for sessions that find no room."""
-        return any(state.cdn.role == "overflow" for state in self.states)
-
-    def room_limit(self, load_limit: float) -> float:
-        """The load up to which nodes get new sessions: lower than `load_limit` while a CDN gets those without room."""
-        return load_limit * (1 - HYSTERESIS) if load_limit in self._overflowing else load_limit
-
     def on_room(self, load_limit: float, *, found: bool) -> None:
-        """Note whether a node had room for a new session at `room_limit`."""
+        """Note whether a node had room for a new session with this load limit."""
         if found:
-            self._overflowing.discard(load_limit)
-        elif self.has_overflow:
-            self._overflowing.add(load_limit)
+            self.overflowing.discard(load_limit)
+        else:
+            self.overflowing.add(load_limit)
 
 
 def _with_share(states: Iterable[CdnState], viewer: str) -> list[CdnState]:

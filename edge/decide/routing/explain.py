@@ -2,7 +2,8 @@
 
 import math
 
-from edge.decide.overload.policy import RESTRICTED_LOAD_MAX, is_last_resort, last_resort_reason
+from edge.decide.overload.policy import is_last_resort, last_resort_reason
+from edge.decide.overload.thresholds import RESTRICTED_LOAD
 from edge.decide.routing.candidates import Candidates, Choice
 from edge.decide.routing.query import Candidate, Explanation, RouteQuery
 from edge.decide.routing.table import RoutingTable
@@ -10,7 +11,7 @@ from edge.model import Status
 from edge.state.view import NodeView
 
 NO_NODE_AVAILABLE = "no node takes viewers at the moment"
-_RESTRICTED = f"accepts no new viewers above a load of {RESTRICTED_LOAD_MAX:.0%}"
+_RESTRICTED = f"accepts no new viewers above a load of {RESTRICTED_LOAD:.0%}"
 
 
 def explain(table: RoutingTable, query: RouteQuery) -> Explanation:

@@ -8,7 +8,6 @@ from collections.abc import Mapping
 from enum import StrEnum
 from typing import Annotated
 
-import msgspec
 from msgspec import Meta, Struct, structs
 
 from edge.decide.rendezvous import hash64
@@ -16,7 +15,6 @@ from edge.decide.routing.shards import Shard
 from edge.decide.viewers.path_quality import CDN_PREFIX
 from edge.state.places import ZoneIsp
 
-KEY_PREFIX = "reroute/"
 REROUTE_TTL_S = 120  # the nodes of the bad zone renew it while it is needed
 GROUPS_MAX = 16
 
@@ -64,16 +62,6 @@ class Reroute(Struct, frozen=True, array_like=True):
     targets: tuple[Target, ...] = ()
     relapses: Annotated[int, Meta(ge=0)] = 0  # returns that have made the path bad again
     left_at: int = 0  # when groups last left the bad zone
-
-    @property
-    def key(self) -> str:
-        """Key of its durable event."""
-        return KEY_PREFIX + "/".join(name.replace("/", "%2F") for name in self.place)
-
-    @property
-    def body(self) -> str:
-        """Body of its durable event."""
-        return msgspec.json.encode(self).decode()
 
     @property
     def used(self) -> list[Target]:
@@ -157,14 +145,6 @@ class Reroute(Struct, frozen=True, array_like=True):
 
 
 Reroutes = Mapping[ZoneIsp, Reroute]
-
-
-def parse_reroute(body: str) -> Reroute | None:
-    """The reroute in the body of an event with `KEY_PREFIX`; None if it cannot be read."""
-    try:
-        return msgspec.json.decode(body, type=Reroute)
-    except msgspec.DecodeError:
-        return None
 
 
 def moved_places(reroutes: Reroutes) -> set[ZoneIsp]:

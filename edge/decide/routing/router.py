@@ -2,21 +2,53 @@
 
 import math
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from typing import NamedTuple
 
+from edge.decide.overload.admission import node_has_room
+from edge.decide.overload.fair_share import Offer
+from edge.decide.overload.policy import is_last_resort
 from edge.decide.routing.explain import explain
-from edge.decide.routing.policy import RoutingPolicy
-from edge.decide.routing.query import Explanation, RouteAnswer, RouteQuery
+from edge.decide.routing.query import Explanation, RouteAnswer, RouteQuery, RoutingPolicy
 from edge.decide.routing.table import RoutingTable
+from edge.decide.routing.zone_address import sharing_address
+from edge.state.bounded import BoundedDict
 from edge.state.view import ClusterView
 
 STEP_S = 0.05
 EXPIRES_S = 2.0  # a viewer who has not arrived by then went elsewhere
 REPORT_DELAY_S = 0.5  # age of a load on arrival, plus the time in which a viewer reaches the node
 
+_SEARCHES_MAX = 64
+
+
+class RoomSearch(NamedTuple):
+    """The terms on which a node counts as having room for a new viewer."""
+
+    limit: float  # of its load
+    offer: Offer = Offer()  # gives its capacity
+    with_this_node: bool = False  # False: neither this node nor its zone address counts
+
+    def select(self, view: ClusterView, pending: Mapping[str, int]) -> ClusterView:
+        """The view with only the nodes that have room, each with its capacity at the offer.
+
+        Members lost in a network partition are not alive, so viewers stay on this side of it.
+        """
+        left_out = (
+            set() if self.with_this_node else {view.self_name, *(node.name for node in sharing_address(view))}
+        )
+        nodes = (
+            self.offer.applied_to(node)
+            for node in view.nodes
+            if node.takes_viewers and not is_last_resort(node) and node.name not in left_out
+        )
+        with_room = (node for node in nodes if node_has_room(node, pending.get(node.name, 0), self.limit))
+        return replace(view, nodes=tuple(with_room))
+
 
 class PendingViewers:
-    """Counts viewers by node and time, in steps of `STEP_S`, for up to `EXPIRES_S`."""
+    """Viewers that this node has sent to other nodes, and that are not in their reported loads yet."""
 
     def __init__(self) -> None:
         self._sent: dict[str, deque[tuple[int, int]]] = {}  # by node: time step and number of viewers
@@ -75,6 +107,7 @@ class Router:
         self._pending = PendingViewers() if pending is None else pending
         self._table: RoutingTable | None = None
         self._checked_at = -math.inf
+        self._restricted = BoundedDict[RoomSearch, Router](_SEARCHES_MAX)
 
     def table(self, now: float) -> RoutingTable:
         """The current table. It is at most `ClusterView.max_age_s` old, and only rebuilt if something changed."""
@@ -91,9 +124,15 @@ class Router:
             table.set_pending(pending)
         return table
 
-    def restricted_to(self, select: Callable[[ClusterView], ClusterView]) -> Router:
-        """A router that uses only the nodes that `select` keeps. Viewers sent by either count for both."""
-        return Router(lambda: select(self._view()), self.policy, self._pending)
+    def restricted_to(self, search: RoomSearch) -> Router:
+        """A router that uses only the nodes with room. Viewers sent by either router count for both."""
+
+        def view_with_room() -> ClusterView:
+            return search.select(self._view(), self._table.pending if self._table else {})
+
+        router = self._restricted.get(search) or Router(view_with_room, self.policy, self._pending)
+        self._restricted.put(search, router)
+        return router
 
     def refresh(self) -> None:
         """Use the latest view for the next answer, for changes that cannot wait `ClusterView.max_age_s`."""

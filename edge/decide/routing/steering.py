@@ -20,12 +20,8 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from edge.decide.overload.fair_share import at_fair_share
-from edge.decide.overload.policy import (
-    RESTRICTED_LEVEL,
-    RESTRICTED_LOAD_MAX,
-    is_last_resort,
-    last_resort_reason,
-)
+from edge.decide.overload.policy import is_last_resort, last_resort_reason
+from edge.decide.overload.thresholds import RESTRICTED_LEVEL, RESTRICTED_LOAD
 from edge.decide.routing.shards import NodeCapacity, Shard, hash_fraction, rank_for_shard, shard_orders
 from edge.decide.routing.zone_address import address_name, merge_by_address
 from edge.model import Status
@@ -115,7 +111,7 @@ class _Zone:
         full_load = self._policy.full_load
         return {
             node.name: _LoadedNode(
-                node, node.ratio, RESTRICTED_LOAD_MAX if node.level >= RESTRICTED_LEVEL else full_load
+                node, node.ratio, RESTRICTED_LOAD if node.level >= RESTRICTED_LEVEL else full_load
             )
             for node in self._all
             if not is_last_resort(node)

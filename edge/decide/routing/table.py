@@ -5,8 +5,7 @@ from collections.abc import Mapping
 
 from edge.decide.overload.policy import is_last_resort
 from edge.decide.routing.candidates import Candidates, Choice
-from edge.decide.routing.policy import RoutingPolicy
-from edge.decide.routing.query import RouteAnswer, RouteQuery
+from edge.decide.routing.query import RouteAnswer, RouteQuery, RoutingPolicy
 from edge.decide.routing.tiers import Layout, NodePlacement, capacity_weight, zone_distances, zone_regions
 from edge.model import Status
 from edge.state.view import ClusterView, NodeView

@@ -13,12 +13,9 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 from zlib import crc32
 
-from edge.decide.orders.event_capacity import cluster_capacity, zone_shares
-from edge.decide.orders.schedule import ScheduledEvent
 from edge.decide.overload.admission import Priority, load_limit
 from edge.decide.overload.fair_share import at_fair_share
-from edge.decide.routing.policy import BUSY_SHARE
-from edge.decide.routing.query import RouteQuery
+from edge.decide.routing.query import BUSY_SHARE, RouteQuery
 from edge.decide.routing.reroutes import Reroute
 from edge.decide.routing.tiers import Layout, NodePlacement, zone_regions
 from edge.decide.routing.zone_address import fitness
@@ -73,19 +70,20 @@ class Split(NamedTuple):
         return max(1, round(usual_s * self.ttl_factor))
 
 
-def sum_zones(view: ClusterView, full_load: float, events: Iterable[ScheduledEvent] = ()) -> tuple[Zone, ...]:
+def sum_zones(
+    view: ClusterView, full_load: float, expected: Mapping[str, float] | None = None
+) -> tuple[Zone, ...]:
     """The zones that have addresses, by name. Only the fittest nodes have capacity, even if these are unreachable.
 
     Args:
         view: the cluster.
         full_load: share of its capacity from which on a node gets no new viewers.
-        events: that are running or about to begin.
+        expected: by zone, the peaks of the events that are running or about to begin.
     """
     nodes = nodes_for_viewers(at_fair_share(view))
     best = min(map(fitness, nodes), default=0)
     regions = zone_regions(view)
     positions = zone_positions(node.member for node in nodes)
-    audiences = [(event.peak, zone_shares(event, cluster_capacity(view, full_load))) for event in events]
     by_zone: dict[str, list[NodeView]] = {}
     for node in nodes:
         by_zone.setdefault(node.member.zone, []).append(node)
@@ -101,7 +99,7 @@ def sum_zones(view: ClusterView, full_load: float, events: Iterable[ScheduledEve
             viewers=sum(
                 node.load.value.streams for node in members if node.load and (node.alive or not fittest)
             ),
-            expected=sum(peak * shares.get(name, 0.0) for peak, shares in audiences),
+            expected=expected.get(name, 0.0) if expected else 0.0,
         )
         zones.append(zone)
     return _with_intakes(zones) if zones else ()

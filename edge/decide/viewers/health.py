@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field
 
-from edge.decide.overload.caps import Limit
+from edge.decide.overload.caps import Cap
 from edge.decide.viewers.quality import FRESH_S
 from edge.model import NO_HEALTH, PLACES_TOLD, PlaceHealth
 from edge.state.places import ZoneIsp
@@ -57,7 +57,7 @@ class ClusterHealth:
     watching: int = 0
     refused: Counter[str] = field(default_factory=Counter)  # by reason
     stuck_streams: dict[str, set[str]] = field(default_factory=dict)  # with the zones
-    capped: Counter[Limit] = field(default_factory=Counter)
+    capped: Counter[Cap] = field(default_factory=Counter)
     other_side: OtherSide = field(default_factory=OtherSide)
 
     @property
@@ -142,7 +142,7 @@ def cluster_health(
             sums.add((place.zone, place.isp), place.viewers, place.troubled)
         sums.refused += Counter(health.refused)
         for cap in health.capped:
-            sums.capped[Limit(cap.kbps, cap.reason, (cap.zone, cap.isp))] += cap.viewers
+            sums.capped[Cap(cap.kbps, cap.reason, (cap.zone, cap.isp))] += cap.viewers
         for stream in health.stuck_streams:
             sums.stuck_streams.setdefault(stream, set()).add(node.member.zone)
     sums.total.viewers = sums.watching + sums.total.reasons["vanished"] + sums.total.reasons[UNREACHABLE]

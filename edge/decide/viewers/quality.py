@@ -6,7 +6,7 @@ that more than half of the nodes propose. So equal views give equal caps, and a 
 """
 
 from collections import Counter
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Container, Iterable
 from dataclasses import dataclass
 from typing import NamedTuple
 
@@ -54,7 +54,7 @@ class CapProposal(NamedTuple):
     reason: str = "no stalls so far"
 
 
-class Cap(NamedTuple):
+class AgreedCap(NamedTuple):
     """The cap in effect for a place."""
 
     kbps: int | None  # None: no cap
@@ -97,7 +97,7 @@ def propose(previous: CapProposal, stats: PlaceStats | None, policy: CapPolicy, 
     return CapProposal(cap_kbps, now, None, reason)
 
 
-def agreed_caps(view: ClusterView, now: float) -> dict[ZoneIsp, Cap]:
+def agreed_caps(view: ClusterView, now: float) -> dict[ZoneIsp, AgreedCap]:
     """The caps in effect: for each place, the highest one such that more than half of the nodes propose it or less."""
     proposals: dict[ZoneIsp, list[float]] = {}
     for of_node in _fresh_reports(view, now):
@@ -108,17 +108,11 @@ def agreed_caps(view: ClusterView, now: float) -> dict[ZoneIsp, Cap]:
         caps = sorted(proposals[place])
         median = caps[len(caps) // 2]
         kbps = None if median == float("inf") else int(median)
-        agreed[place] = Cap(kbps, sum(cap <= median for cap in caps), len(caps))
+        agreed[place] = AgreedCap(kbps, sum(cap <= median for cap in caps), len(caps))
     return agreed
 
 
-def find_cap(caps: Mapping[ZoneIsp, Cap], zone: str, isp: str) -> int | None:
-    """The cap for a viewer, kbit/s: that of the provider if there is one, else that of the zone. None: no cap."""
-    cap = caps.get((zone, isp)) or caps.get((zone, ""))
-    return cap.kbps if cap else None
-
-
-class BitrateCaps:
+class CapAgreement:
     """The proposals of one node, and the caps in effect.
 
     Args:
@@ -129,7 +123,7 @@ class BitrateCaps:
         self._policy = policy
         self.stats: dict[ZoneIsp, PlaceStats] = {}
         self.proposals: dict[ZoneIsp, CapProposal] = {}
-        self.agreed: dict[ZoneIsp, Cap] = {}
+        self.agreed: dict[ZoneIsp, AgreedCap] = {}
 
     def propose(self, own: Quality, view: ClusterView, now: float, moved: Container[ZoneIsp] = ()) -> Quality:
         """Update the proposals, and return this node's statistics `own` with them, to be sent to the cluster.
@@ -160,11 +154,7 @@ class BitrateCaps:
                 changed.append((place, kbps, self._reason(place, new)))
         return changed
 
-    def cap(self, zone: str, isp: str) -> int | None:
-        """The cap for a viewer at a place, kbit/s; None: no cap."""
-        return find_cap(self.agreed, zone, isp) if self.agreed else None
-
-    def _reason(self, place: ZoneIsp, cap: Cap | None) -> str:
+    def _reason(self, place: ZoneIsp, cap: AgreedCap | None) -> str:
         """Why a cap has changed. The reason of this node's proposal counts only if the others have followed it."""
         if cap is None:
             return "too few players report from there"

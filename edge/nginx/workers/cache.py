@@ -37,6 +37,7 @@ from edge.nginx.workers.messages import (
 )
 from edge.public.origins.peers import FillSources, PeerAuth
 from edge.public.overload.caps import CapEnforcer
+from edge.public.overload.ladders import VariantIndex
 from edge.public.viewers.health import SURVEY_EVERY_S
 from edge.state.view import ClusterView
 from edge.wire.keys import KeyRing
@@ -87,7 +88,7 @@ class WorkerCache:
             broadcast_path=broadcast_path(config.cache_folders, setup.number),
         )
         self.cache.streams.on_moved = self._on_moved
-        self.caps = CapEnforcer(config.node.name, self.snapshot.caps)
+        self.enforcer = CapEnforcer(config.node.name, self.snapshot.caps, VariantIndex())
         self._moves: list[StreamMoved] = []
         self._recorded = 0
         self._stuck: tuple[float, dict[str, tuple[str, Stuck]]] = (-math.inf, {})  # with the time
@@ -138,12 +139,12 @@ class WorkerCache:
         levels = self.snapshot.log_levels
         snapshot = replace(self.snapshot, **changed)
         self.snapshot = snapshot
-        self.caps.audience = snapshot.caps
+        self.enforcer.caps = snapshot.caps
         follow(cache, snapshot.origins)
         cache.store.memory.limit(int(self.share * self._settings.memory_bytes))
         cache.bodies.limit(int(self.share * self._settings.in_flight_bytes))
         for target, ladder in changed.get("ladders", {}).items():
-            self.caps.ladders.learn(target, ladder)
+            self.enforcer.ladders.learn(target, ladder)
         if "peer_tls" in changed and self._config.public.tls_ca_file:
             self._read_authorities()
         for name in levels | snapshot.log_levels if "log_levels" in changed else ():

@@ -1,7 +1,8 @@
 """What the main process does for its workers: it sends snapshots, takes their reports, and answers their calls."""
 
 import time
-from dataclasses import dataclass, field
+from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any, Literal
 
 from msgspec.structs import replace
@@ -58,7 +59,7 @@ class Coordinator:
     services: ServicesFile
     revoked: RevokedFiles
     vouching: Vouching
-    decider: Decider = field(init=False)  # see `FrontCache.attach`
+    decider: Callable[[], Decider]
 
     def rules(self) -> Rules:
         """The current ones."""
@@ -68,7 +69,7 @@ class Coordinator:
 
     def snapshot(self) -> Snapshot:
         """The current one. Workers know revocations only by their files."""
-        gate = replace(self.decider.snapshot(), may_be_outdated=not self.revoked.is_current)
+        gate = replace(self.decider().snapshot(), may_be_outdated=not self.revoked.is_current)
         return self.snapshots.take(self.volume.usage, gate)
 
     def first_orders(self) -> list[Order]:
@@ -141,7 +142,7 @@ class Coordinator:
     async def _answer(self, call: Ask) -> Response | Literal[Outcome.SERVE]:
         request = call.request
         with self.observer.request(request) as on_response:
-            if (response := await self.decider.ask(request, call.questions)) is None:
+            if (response := await self.decider().ask(request, call.questions)) is None:
                 return Outcome.SERVE
             on_response(response)
         log_response(request, response)

@@ -20,6 +20,7 @@ from edge.config.services import ServiceTable
 from edge.config.signing import KeysFile
 from edge.decide.origins.sightings import Stuck
 from edge.decide.origins.stream_checks import StreamCheck
+from edge.decide.overload.caps import Caps
 from edge.decide.viewers.sites import Sites
 from edge.http.observer import Observer
 from edge.http.request import Request
@@ -30,7 +31,6 @@ from edge.nginx.workers.channel import Call
 from edge.nginx.workers.counts import Counts
 from edge.nginx.workers.replies import NoReply, Reply
 from edge.public.gate import GateSnapshot, Outcome, Question
-from edge.public.overload.caps import ZoneCaps
 from edge.public.overload.ladders import Ladder
 from edge.public.playlists.session_start import Admission, SessionStart
 from edge.public.playlists.uri_tokens import UriTokens
@@ -104,7 +104,7 @@ class Snapshot:
     stuck_streams: frozenset[str]
     shares: Sequence[float]  # see `WorkerCaches.shares`
     usage: CacheUsage
-    caps: ZoneCaps
+    caps: Caps
     ladders: Mapping[str, Ladder]  # of multivariant playlists by target, while caps apply
     gate: GateSnapshot
     session_rates: Mapping[int, float]  # by worker, see `SessionRate`

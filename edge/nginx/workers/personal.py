@@ -13,7 +13,7 @@ from edge.nginx.workers.replies import Reply
 from edge.nginx.workers.transaction import Transaction
 from edge.public.gate import Question
 from edge.public.playlists.compression import compressed
-from edge.public.routing.redirects import redirect_target
+from edge.public.routing.route_query import redirect_target
 
 
 async def personalize(

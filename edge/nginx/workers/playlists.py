@@ -62,7 +62,7 @@ class PlaylistExchange:
         )  # fmt: skip
         cache.streams.on_name(key.path, version.stream)
         cache.fills.learn(key, stored)
-        self._local.caps.learn(key.target, stored)
+        self._local.enforcer.learn(key.target, stored)
         await self.wait("")
 
     def close(self) -> None:

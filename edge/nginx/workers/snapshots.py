@@ -14,9 +14,8 @@ from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.messages import CacheUsage, Rules, Snapshot
 from edge.public.authorization import Authorizer
 from edge.public.gate import GateSnapshot
-from edge.public.overload.caps import ZoneCaps
 from edge.public.overload.ladders import Ladder, VariantIndex
-from edge.public.overload.protection import Audience
+from edge.public.overload.protection import Overload
 from edge.public.viewers.geo import Locator
 from edge.state.view import ClusterView
 
@@ -27,7 +26,7 @@ class Snapshots:
     Args:
         gossip: knows the members and the keys.
         caches: of the workers.
-        audience: has the policy and the caps.
+        overload: has the policy and the caps.
         ladders: as new sessions have got them.
         peer_tls: how this process verifies other nodes.
         authorizer: has the keys of tokens.
@@ -40,7 +39,7 @@ class Snapshots:
         gossip: GossipNode,
         caches: WorkerCaches,
         *,
-        audience: Audience,
+        overload: Overload,
         ladders: VariantIndex,
         peer_tls: ClientTls,
         authorizer: Authorizer,
@@ -52,7 +51,7 @@ class Snapshots:
         self._locator = locator
         self._gossip = gossip
         self._caches = caches
-        self._audience = audience
+        self._overload = overload
         self._ladders = ladders
         self._peer_tls = peer_tls
         self._view = self._seen = gossip.view()
@@ -84,7 +83,7 @@ class Snapshots:
 
     def take(self, usage: CacheUsage, gate: GateSnapshot) -> Snapshot:
         """As of now; the arguments are fields of it."""
-        audience = self._audience
+        overload = self._overload
         caches = self._caches
         keys = self._gossip.keys
         view = self._view_for_fills()
@@ -104,7 +103,7 @@ class Snapshots:
             stuck_streams=frozenset(caches.stuck_streams()),
             shares=caches.shares(),
             usage=usage,
-            caps=ZoneCaps(audience.zone_cap_kbps, frozenset(audience.withdrawn)),
+            caps=overload.caps.for_shared_responses(),
             ladders=self._sent_ladders,
             gate=gate,
             session_rates=self._session_rates(),
@@ -113,7 +112,7 @@ class Snapshots:
 
     def _session_rates(self) -> dict[int, float]:
         """Each worker's share, by its viewers: behind a proxy that is not trusted, one worker gets them all."""
-        per_s = self._audience.session_rate.per_s
+        per_s = self._overload.judge.session_rate.per_s
         if per_s != self._divided[0]:
             weights = {worker: report.viewers + 1 for worker, report in self._caches.workers.reports.items()}
             total = sum(weights.values())
@@ -121,7 +120,7 @@ class Snapshots:
         return self._divided[1]
 
     def _needed_ladders(self) -> dict[str, Ladder]:
-        has_caps = self._audience.zone_cap_kbps is not None or self._audience.withdrawn
+        has_caps = self._overload.caps.zone_kbps is not None or self._overload.caps.withdrawn
         return dict(self._ladders.playlists) if has_caps else {}
 
     def _view_for_fills(self) -> ClusterView:

@@ -14,7 +14,8 @@ from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.counts import Counts, add_by_label
 from edge.nginx.workers.messages import Report, Watched
 from edge.public.authorization import Authorizer
-from edge.public.overload.protection import Audience
+from edge.public.overload.protection import Overload
+from edge.public.viewers.quality import QualityMonitor
 from edge.state.bounded import BoundedDict
 from edge.state.overload.traffic import Traffic
 from edge.state.smoothing import DecayingSum
@@ -31,7 +32,8 @@ class Totals:
     Args:
         cache: has the counters of services, and knows which streams are watched.
         traffic: gets requests and viewers.
-        audience: gets CMCD data, and the number of refused recordings.
+        overload: gets the numbers of new sessions and of refused recordings.
+        quality: gets CMCD data.
         authorizer: counts tokens and refused viewers.
         edits: see `Editor.counts`.
         log_lines: counts the lines of the access log, by result.
@@ -42,16 +44,18 @@ class Totals:
         self,
         cache: WorkerCaches,
         traffic: Traffic,
-        audience: Audience,
+        overload: Overload,
         authorizer: Authorizer,
         *,
+        quality: QualityMonitor,
         edits: Counter[str],
         log_lines: dict[str, int],
         observer: Observer,
     ) -> None:
         self._cache = cache
         self._traffic = traffic
-        self._audience = audience
+        self._overload = overload
+        self._quality = quality
         self._authorizer = authorizer
         self._edits = edits
         self._log_lines = log_lines
@@ -124,14 +128,14 @@ class Totals:
         if self._media_followers.rate(now) >= CROWD_RATE:
             self._crowded_until = now + _CROWDED_S
         for place, sample in report.samples:
-            self._audience.quality.add(place, sample)
+            self._quality.add(place, sample)
         services = self._cache.services
         for name, (hits, size_bytes) in report.service_hits.items():
             if counters := services.counters.get(name) if name else services.others:
                 counters.requests += hits
                 counters.hits += hits
                 counters.served_bytes += size_bytes
-        self._audience.session_queue.add_arrivals(report.arrivals)
+        self._overload.session_queue.add_arrivals(report.arrivals)
         self._count_earlier_log(worker, report.counts)
         self._add_counts(report.counts)
 
@@ -161,7 +165,7 @@ class Totals:
             for counter in self._lease_counters.get(number, ()):
                 counter(followers)
         self._counts.add(counts)
-        self._audience.shed["recorded"] += counts.by_cache_status[SHED]
+        self._overload.shed["recorded"] += counts.by_cache_status[SHED]
         self._traffic.tokens.overflowed += counts.overflowed_tokens
         add_by_label(self._edits, counts.edits)
         add_by_label(self._log_lines, counts.operators_log)

@@ -14,7 +14,7 @@ from edge.nginx.protocol import CACHE_FILL
 from edge.playlists.variables import passed_values
 from edge.public.gate import Decision
 from edge.public.playlists.uri_tokens import UriTokens
-from edge.public.routing.redirects import (
+from edge.public.routing.route_query import (
     BadRouteRequestError,
     parse_route_request,
     place_in_query,

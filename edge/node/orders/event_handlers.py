@@ -13,8 +13,9 @@ from dataclasses import dataclass, field
 import aiohttp
 from yarl import URL
 
+from edge.decide.orders.table import CUSTOM_EVENTS
 from edge.http_client import create_client
-from edge.model import ConfigError, Durable, EventKind, is_http_url
+from edge.model import ConfigError, Durable, is_http_url
 from edge.node.orders.events import DurableEvents
 
 log = logging.getLogger(__name__)
@@ -59,7 +60,7 @@ class EventHandlers:
         self._slots = asyncio.Semaphore(RUNNING_MAX)
         self._runs = 0  # at the moment
         self.results = {"done": 0, "failed": 0, "dropped": 0}  # of events, for each handler
-        events.subscribe(EventKind.USER, "", self._on_event)
+        events.subscribe(CUSTOM_EVENTS, self._on_event)
 
     async def run(self) -> None:
         """Handle events until cancelled."""

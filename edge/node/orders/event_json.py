@@ -3,9 +3,9 @@
 from collections.abc import Mapping
 from typing import Any
 
+from edge.decide.orders.table import is_stored
 from edge.gossip import GossipNode
 from edge.model import PURGE_BATCH_MAX, Durable, PurgeRecord, Status
-from edge.node.orders.store import is_stored
 from edge.state.orders.events import TICK_BITS
 from edge.state.orders.purges import Entry
 from edge.state.orders.revocations import ids_in

@@ -2,34 +2,56 @@
 
 import asyncio
 import logging
+import math
+import random
 import time
 from collections import Counter
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import suppress
 from functools import partial
+from itertools import product
 from typing import Any
 
 from edge.cache.purge import KINDS, Purge, What, join_prefix, split_prefix
+from edge.decide.orders.table import (
+    CUSTOM_EVENTS,
+    ORDER_TYPES,
+    TTL_MAX_S,
+    OrderType,
+    Renewal,
+    Text,
+    is_stored,
+)
 from edge.gossip import GossipNode
+from edge.gossip.events import EventRejectedError
 from edge.gossip.purges import Order
-from edge.model import HARD, PATH_MAX_BYTES, PURGE_MAX_BYTES, SOFT, ConfigError, Durable, EventKind
+from edge.http.copied_urls import without_secrets
+from edge.model import (
+    BODY_MAX_BYTES,
+    HARD,
+    PATH_MAX_BYTES,
+    PURGE_MAX_BYTES,
+    SOFT,
+    ConfigError,
+    Durable,
+    EventKind,
+)
 from edge.node.orders.cdn_purges import CdnPurges
 from edge.node.orders.event_json import entries_of, event_json, purge_json
 from edge.node.orders.purges import PAUSE_S, PurgeRunner
-from edge.node.orders.store import OrderStore, is_stored
+from edge.node.orders.store import OrderStore
 from edge.state.orders.purges import Entry
-from edge.wire.key_commands import KeyCommand
 
 log = logging.getLogger(__name__)
 
 PURGE_TTL_S = 86_400  # for so long a purge is listed, and its copy for the backup path lasts
-EVENT_TTL_S = 3600
-TTL_MAX_S = 7 * 86_400
+CHANGES_MAX = 128  # of each type
+_RENEW_EVERY_S = 600.0
+_RENEW_BELOW_S = TTL_MAX_S / 2
 STORE_TIMEOUT_S = 3.0
 APPLY_TIMEOUT_S = 2.0
-TURN_TIMEOUT_S = (
-    4.0  # for the purges before it; this slows down a client that sends more than the node applies
-)
+# For the purges before it. This slows down a client that sends more than the node applies.
+TURN_TIMEOUT_S = 4.0
 LISTED_MAX = 1024  # purges
 ORIGINS_MAX = 64
 OTHERS = "others"
@@ -37,6 +59,7 @@ BATCHES: dict[str, What] = {"urls": "url", "prefixes": "prefix", "tags": "tag"}
 _CHECKED_AT_ONCE = 25  # purges of a batch
 
 Handler = Callable[[Durable], None]
+HasEffect = Mapping[OrderType[Any], Callable[[Any], bool]]  # for each type that the cluster renews
 SaveElsewhere = Callable[[Durable], Awaitable[str]]  # returns why it has failed; empty if it has not
 
 
@@ -71,14 +94,17 @@ class DurableEvents:
         self._flush = flush
         self.target_of = target_of
         self._save_elsewhere = save_elsewhere
-        self._handlers: list[tuple[EventKind, str, Handler]] = []
+        self._handlers: list[tuple[OrderType[Any], Handler]] = []
         self.failures = 0  # exceptions in handlers
         self.origins: Counter[str] = Counter()  # processed events and purges, by the node that created them
-        purges.on_applied = self._count
 
-    def subscribe(self, kind: EventKind, prefix: str, handler: Handler) -> None:
-        """Call `handler` for each event of a kind whose key starts with `prefix`, also after a restart."""
-        self._handlers.append((kind, prefix, handler))
+    def subscribe(self, order_type: OrderType[Any], handler: Handler) -> None:
+        """Call `handler` for each event of a type, also after a restart."""
+        self._handlers.append((order_type, handler))
+
+    def orders[Value](self, order_type: OrderType[Value]) -> list[Value]:
+        """The latest order of each key of a type, the oldest first."""
+        return order_type.read_all(self._node.durables())
 
     def process(self) -> None:
         """Process all new events and purges. Each is acknowledged once it would survive a restart."""
@@ -89,7 +115,7 @@ class DurableEvents:
             if event.kind is EventKind.PURGE:
                 self._purges.apply_event(event, partial(self._confirm, event))
             else:
-                self._count(event.origin)
+                self.count(event.origin)
                 self._call_handlers(event)
                 self._store.when_stored(partial(self._confirm, event))
 
@@ -129,43 +155,83 @@ class DurableEvents:
             ConfigError: the key is too long.
             EventRejectedError: the event log is full, or the body is too large.
         """
-        ttl_s = fields.get("ttl_s", EVENT_TTL_S)
-        return self._create(EventKind.USER, fields["key"], fields.get("body", ""), ttl_s)
+        return self.create(CUSTOM_EVENTS, Text(fields["key"], fields.get("body", "")), fields.get("ttl_s"))
 
-    def create_override(self, key: str, body: str, ttl_s: int) -> dict[str, Any]:
-        """Create an override of a setting: a degradation level (`edge.decide.overload.override`) or an origin.
-
-        Raises:
-            EventRejectedError: the event log is full.
-        """
-        return self._create(EventKind.OVERRIDE, key, body, ttl_s)
-
-    def create_key_command(self, command: KeyCommand) -> dict[str, Any]:
-        """Create a command that changes the keys of the cluster.
+    def create[Value](
+        self, order_type: OrderType[Value], order: Value, ttl_s: int | None = None
+    ) -> dict[str, Any]:
+        """Send an order to all nodes, and describe its event. Without `ttl_s`, it has the lifetime of its type.
 
         Raises:
-            EventRejectedError: the event log is full.
+            ConfigError: its key is too long.
+            EventRejectedError: the event log is full, or the body is too large.
         """
-        return self._create(EventKind.OVERRIDE, command.name, command.body, TTL_MAX_S)
+        key, body = order_type.write(order)
+        kind = order_type.kind
+        if len(key) > PATH_MAX_BYTES:
+            raise ConfigError(
+                kind.name.lower(), f"has {len(key)} characters", f"use at most {PATH_MAX_BYTES}"
+            )
+        ttl_s = order_type.ttl_s if ttl_s is None else ttl_s
+        return self._on_created(self._node.create_event(kind, key, body, ttl_s, time.monotonic()))
 
-    def create_schedule(self, key: str, body: str, ttl_s: int) -> dict[str, Any]:
-        """Create an event of kind SCHEDULE: an announcement or a scheduled event.
-
-        `edge.decide.orders.announced` and `edge.decide.orders.schedule` define `key` and `body`.
+    def create_change[Value](self, order_type: OrderType[Value], change: Value) -> dict[str, Any]:
+        """As `create`, for an operator's change of the configuration. These last, so their number is limited.
 
         Raises:
-            ConfigError: the key is too long.
-            EventRejectedError: the event log is full.
+            ConfigError: it is too long.
+            EventRejectedError: there are too many changes or events.
         """
-        return self._create(EventKind.SCHEDULE, key, body, ttl_s)
+        key, body = order_type.write(change)
+        if len(body.encode()) > BODY_MAX_BYTES:
+            raise ConfigError("settings", f"have more than {BODY_MAX_BYTES} bytes", "use shorter ones")
+        keys = {event.key for event in self._node.durables() if order_type.read(event)}
+        if len(keys) >= CHANGES_MAX and key not in keys:
+            text = f"{len(keys)} changes are stored already; put them into the configuration"
+            raise EventRejectedError(f"{text}, and wait until some expire")
+        return self.create(order_type, change)
 
-    def renew(self, event: Durable) -> None:
-        """Create an event again, with the longest lifetime.
+    def try_to_create[Value](
+        self, order_type: OrderType[Value], order: Value, count_max: float = math.inf
+    ) -> bool:
+        """As `create`, for what this node has decided itself. Return False if the other nodes cannot be told.
 
-        Raises:
-            EventRejectedError: the event log is full.
+        At most `count_max` events of the type may exist, so that operators' orders have room in the log.
         """
-        self._create(event.kind, event.key, event.body, TTL_MAX_S)
+        key, body = order_type.write(order)
+        others = sum(order_type.holds(event) and event.key != key for event in self._node.durables())
+        try:
+            if others >= count_max or len(body.encode()) > BODY_MAX_BYTES:
+                raise EventRejectedError("there are too many such events, or the names are too long")
+            self.create(order_type, order)
+        except (EventRejectedError, ConfigError) as error:
+            log.debug("other nodes are not told of %s: %s", key, error)
+            return False
+        return True
+
+    async def keep_renewing(self, has_effect: HasEffect) -> None:
+        """Call `renew` until cancelled. So orders last, unless no node runs for half a week."""
+        while True:
+            await asyncio.sleep(_RENEW_EVERY_S * random.uniform(0.9, 1.1))
+            self.renew(has_effect, self.wall_s())
+
+    def renew(self, has_effect: HasEffect, wall_s: float) -> None:
+        """Renew the orders that still have an effect and would expire soon, if this is the first live member."""
+        if min((node.name for node in self._node.view().alive), default="") != self.node_name:
+            return
+        expiring = [
+            event for event in self._node.durables() if event.expires_ms / 1000 - wall_s < _RENEW_BELOW_S
+        ]
+        renewed = (order_type for order_type in ORDER_TYPES if order_type.renewal is Renewal.CLUSTER)
+        for order_type, event in product(renewed, expiring):
+            order = order_type.read(event)
+            if order and has_effect[order_type](order):
+                # The body is not written anew, because it may have fields of a later version.
+                with suppress(EventRejectedError):  # it will be tried again
+                    now = time.monotonic()
+                    self._on_created(
+                        self._node.create_event(event.kind, event.key, event.body, TTL_MAX_S, now)
+                    )
 
     def forget_member(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Remove the member `name`, which is unreachable or has left, from the tables of all nodes.
@@ -193,16 +259,22 @@ class DurableEvents:
         event = None if entries else self._find(created["kind"], created["key"])
         if event and not is_stored(event):
             return created
-        stored, saved, _ = await asyncio.gather(
+        disk_problem, other_problem, _ = await asyncio.gather(
             self._wait_until_stored(),
             self._save(event),
             self._wait_for_turn(entries[-1].serial if entries else 0),
         )
-        now = self._purges_json(entries) if entries else event_json(self._node, event) if event else {}
-        if not (problem := "; ".join(filter(None, (stored, saved)))):
-            return created | now | {"stored": True}
-        has_failed = bool(saved) or self._store.is_configured
-        return created | now | {"stored": False, "not_stored": problem, "store_failed": has_failed}
+        if entries:  # meanwhile, more nodes may have acknowledged it
+            created = created | self._purges_json(entries)
+        elif event:
+            created = created | event_json(self._node, event)
+        if not (disk_problem or other_problem):
+            return created | {"stored": True}
+        problems = "; ".join(filter(None, (disk_problem, other_problem)))
+        has_failed = (
+            bool(other_problem) or self._store.is_configured
+        )  # a node without a folder has not failed
+        return created | {"stored": False, "not_stored": problems, "store_failed": has_failed}
 
     async def finish(self) -> None:
         """Wait a moment until all purges so far are applied, at the end of the process."""
@@ -235,6 +307,11 @@ class DurableEvents:
         new.sort(key=lambda event: event["time"])
         return new, frozenset((*events, *(entry.serial for entry in entries)))
 
+    def count(self, origin: str) -> None:
+        """Count events by origin, to find a node that creates too many; beyond `ORIGINS_MAX` nodes as `OTHERS`."""
+        known = origin in self.origins or len(self.origins) < ORIGINS_MAX
+        self.origins[origin if known else OTHERS] += 1
+
     def wall_s(self) -> float:
         """The cluster's time, by which events expire; seconds since 1970."""
         return self._node.wall_s(time.monotonic())
@@ -243,13 +320,6 @@ class DurableEvents:
     def node_name(self) -> str:
         """Name of this node."""
         return self._node.member.name
-
-    def _create(self, kind: EventKind, key: str, body: str, ttl_s: int) -> dict[str, Any]:
-        if len(key) > PATH_MAX_BYTES:
-            raise ConfigError(
-                kind.name.lower(), f"has {len(key)} characters", f"use at most {PATH_MAX_BYTES}"
-            )
-        return self._on_created(self._node.create_event(kind, key, body, ttl_s, time.monotonic()))
 
     def _on_created(self, event: Durable) -> dict[str, Any]:
         """Process an event that this node has created, and describe it."""
@@ -311,22 +381,26 @@ class DurableEvents:
     async def _save(self, event: Durable | None) -> str:
         return await self._save_elsewhere(event) if event and self._save_elsewhere else ""
 
-    def _count(self, origin: str) -> None:
-        """Count events by origin, to find a node that creates too many; beyond `ORIGINS_MAX` nodes as `OTHERS`."""
-        known = origin in self.origins or len(self.origins) < ORIGINS_MAX
-        self.origins[origin if known else OTHERS] += 1
-
     def _confirm(self, event: Durable) -> None:
         self._node.confirm_durable(event, time.monotonic())
         self._flush()
 
     def _call_handlers(self, event: Durable) -> None:
-        for kind, prefix, handler in self._handlers:
-            if event.kind is kind and event.key.startswith(prefix):
+        for order_type, handler in self._handlers:
+            if order_type.holds(event):
                 try:
                     handler(event)
                 except Exception:  # gossip must go on
                     self.failures += 1
+                    kind = order_type.kind.name.lower()
                     log.exception(
-                        "the handler of %s events %s* failed on %s", kind.name.lower(), prefix, event.key
+                        "the handler of %s events %s* failed on %s", kind, order_type.prefix, event.key
                     )
+
+
+def warn_unreadable(what: str, event: Durable) -> None:
+    """Tell the operator that an order has no effect at this node."""
+    key = without_secrets(event.key)
+    log.warning(
+        "%s %s by %s is ignored; it may need a newer version: %s", what, key, event.origin, event.body
+    )

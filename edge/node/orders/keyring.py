@@ -12,8 +12,9 @@ import time
 from collections.abc import Callable
 
 from edge.config import Config
+from edge.decide.orders.table import KEY_COMMANDS
 from edge.gossip import GossipNode
-from edge.model import ConfigError, Durable, EventKind, GossipEvent
+from edge.model import ConfigError, Durable, GossipEvent
 from edge.net.file_watcher import FileWatcher
 from edge.net.key_files import is_linked, rewrite_file
 from edge.node.files import read_ring
@@ -65,7 +66,7 @@ class KeyringManager:
         self.command_failures = 0  # key commands that could not be used
         self._watcher = FileWatcher()
         self._file = self._watcher.add((config.gossip.keys_file,), self._read_file)
-        events.subscribe(EventKind.OVERRIDE, key_commands.PREFIX, self._on_command)
+        events.subscribe(KEY_COMMANDS, self._on_command)
 
     @property
     def reloads(self) -> int:

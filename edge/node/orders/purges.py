@@ -33,9 +33,17 @@ class PurgeRunner:
         cache: carries out a purge.
         store: stores the streams, and has the revocations.
         flush: sends pending datagrams.
+        on_applied: gets the name of the node that has accepted a purge.
     """
 
-    def __init__(self, node: GossipNode, cache: Purges, store: OrderStore, flush: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        node: GossipNode,
+        cache: Purges,
+        store: OrderStore,
+        flush: Callable[[], None],
+        on_applied: Callable[[str], None],
+    ) -> None:
         self._node = node
         self._purges = node.purges
         self._cache = cache
@@ -48,7 +56,7 @@ class PurgeRunner:
         self._is_confirming = False
         self._changed = asyncio.Event()
         self._unlogged: list[tuple[PurgeRecord, int]] = []  # with the number of objects
-        self.on_applied: Callable[[str], None] = lambda _origin: None
+        self._on_applied = on_applied
         self.is_current = False  # the cache holds nothing that was purged before this process started
 
     def start(self, restored: Restored, *, has_objects: bool, expects_others: bool) -> None:
@@ -154,7 +162,7 @@ class PurgeRunner:
         if (ident := ident_of(order)) in self._idents:
             return None
         self._idents.put(ident, None)
-        self.on_applied(order.origin)
+        self._on_applied(order.origin)
         try:
             purge = purge_of(order)
         except ConfigError as error:

@@ -1,6 +1,6 @@
 """Writes the orders of `edge signing-keys` into a keys file.
 
-An order is a durable event of kind OVERRIDE with the key `signing-keys/SERVICE/ID`. Its body is a public JWK, or empty
+An order has the key `signing-keys/SERVICE/ID`. Its body is a public JWK, or empty
 for a removal, or `WITHDRAWN`. A node gets its events again after a restart. So a second file lists the orders that it
 has applied, and a later change by hand stays.
 """
@@ -10,26 +10,26 @@ from collections.abc import Sequence
 from pathlib import Path
 from urllib.parse import quote, unquote
 
+from edge.decide.orders.table import Text
 from edge.model import ConfigError, Durable
 from edge.net.key_files import is_linked, replace_file, rewrite_file
 
-KEY_PREFIX = "signing-keys/"
 WITHDRAWN = "withdrawn"  # replaces a removal that was refused
 _RECORDED_MAX = 1024
 
 
-def order_key(service: str, key_id: str) -> str:
-    """The key of an event. The service is empty for `signing.keys_file`."""
-    return f"{KEY_PREFIX}{service}/{quote(key_id, safe='')}"
+def key_order(service: str, key_id: str, body: str) -> Text:
+    """The order for a key. The service is empty for `signing.keys_file`."""
+    return Text(f"{service}/{quote(key_id, safe='')}", body)
 
 
 def service_of(order: Durable) -> str:
-    """The service in `order_key`."""
+    """The service that an order names."""
     return order.key.split("/")[1]
 
 
 def key_id_of(order: Durable) -> str:
-    """The id in `order_key`."""
+    """The id of the key that an order names."""
     return unquote(order.key.rpartition("/")[2])
 
 

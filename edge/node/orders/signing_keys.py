@@ -11,15 +11,24 @@ from typing import TYPE_CHECKING
 from msgspec import Struct
 
 from edge.config.signing import RFC_9246, KeysFile
+from edge.decide.orders.table import SIGNING_KEYS
 from edge.gossip import GossipNode
-from edge.model import Durable, EventKind, GossipEvent, UrgentEvent
-from edge.node.build import Serving
-from edge.node.orders.events import TTL_MAX_S, DurableEvents
-from edge.node.orders.signing_key_orders import KEY_PREFIX, WITHDRAWN, apply_orders, service_of, why_read_only
+from edge.model import Durable, GossipEvent, UrgentEvent
+from edge.node.orders.events import DurableEvents
+from edge.node.orders.signing_key_orders import (
+    WITHDRAWN,
+    apply_orders,
+    key_id_of,
+    key_order,
+    service_of,
+    why_read_only,
+)
+from edge.public.port.front import FrontCache
 from edge.state.bounded import BoundedDict
-from edge.state.viewers.token_use import WINDOW_S
+from edge.state.viewers.token_use import WINDOW_S, TokenUse
 
 if TYPE_CHECKING:
+    from edge.public.signing.guard import TokenGuard
     from edge.public.signing.verifier import TokenVerifier
 
 CHECK_EVERY_S = 1.0
@@ -48,17 +57,22 @@ class NodeKeys(Struct, frozen=True):
 
 
 class SigningKeys:
-    """Applies the orders among `events` to the keys of `serving`. Operators are warned through `on_event`."""
+    """Applies the orders among `events` to the keys of `guard`. Operators are warned through `on_event`."""
 
     def __init__(
         self,
         gossip: GossipNode,
-        serving: Serving,
         events: DurableEvents,
         on_event: Callable[[GossipEvent], None],
+        *,
+        guard: TokenGuard | None,  # None: no path needs a token
+        front: FrontCache | None,
+        tokens: TokenUse,  # of the requests that this process answers
     ) -> None:
         self._gossip = gossip
-        self._serving = serving
+        self._guard = guard
+        self._front = front
+        self._tokens = tokens
         self._events = events
         self._on_event = on_event
         self._started_at = time.monotonic()
@@ -67,7 +81,7 @@ class SigningKeys:
         self._has_orders = asyncio.Event()
         self._applying = asyncio.Lock()
         self._problem = ""
-        events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, lambda _: self._has_orders.set())
+        events.subscribe(SIGNING_KEYS, lambda _: self._has_orders.set())
 
     async def describe(self) -> NodeKeys:
         """The keys and their use, with all orders that this node has by now."""
@@ -100,7 +114,7 @@ class SigningKeys:
 
     def _verifiers(self) -> dict[str, TokenVerifier]:
         """Those of `signing.keys_file` and of the services with their own keys, by `HeldKey.service`."""
-        if not (guard := self._serving.signing):
+        if not (guard := self._guard):
             return {}
         files = {"": KeysFile()} if guard.verifiers.config.keys_file else {}
         for service in guard.protection.table.services:
@@ -117,19 +131,19 @@ class SigningKeys:
 
     def _note_secrets(self) -> None:
         """Of a sealed token, only the secret is known. Its sessions still count after that secret has ended."""
-        if (guard := self._serving.signing) and guard.seals.secrets is not self._secrets:
+        if (guard := self._guard) and guard.seals.secrets is not self._secrets:
             self._secrets = guard.seals.secrets
             for secret in guard.seals.secrets.values():
                 self._fingerprints.put(secret.ident, secret.fingerprint)
 
     async def _count_sessions(self) -> tuple[Counter[str], str]:
         """`NodeKeys.sessions` and `NodeKeys.doubt`."""
-        front = self._serving.front
+        front = self._front
         in_front = await front.key_sessions() if front else []
         now = time.monotonic()
         self._note_secrets()
         sessions = Counter[str]()
-        for halves in (self._serving.traffic.tokens.sessions(now), *(in_front or ())):
+        for halves in (self._tokens.sessions(now), *(in_front or ())):
             most = Counter[str]()
             for half in halves:
                 by_key = Counter[str]()
@@ -151,8 +165,11 @@ class SigningKeys:
                 await self._apply_orders()
 
     def _orders(self) -> list[Durable]:
-        events = (event for event in self._gossip.durables() if event.kind is EventKind.OVERRIDE)
-        return [event for event in events if event.key.startswith(KEY_PREFIX) and event.body != WITHDRAWN]
+        return [
+            event
+            for event in self._gossip.durables()
+            if SIGNING_KEYS.holds(event) and event.body != WITHDRAWN
+        ]
 
     async def _wait_for_earlier_removals(self) -> None:
         """Once all members have acknowledged a removal, this node has all earlier ones, and keeps the same key."""
@@ -171,16 +188,18 @@ class SigningKeys:
             if verifier := verifiers.get(service_of(order)):
                 by_file[Path(verifier.file.path)].append(order)
         results = [await asyncio.to_thread(apply_orders, path, orders) for path, orders in by_file.items()]
-        assert self._serving.signing
-        await asyncio.to_thread(self._serving.signing.verifiers.files.reload_changed)
+        assert self._guard
+        await asyncio.to_thread(self._guard.verifiers.files.reload_changed)
         for removal in (order for _, refused in results for order in refused):
             # It would strike when the next key is added. Other nodes may just lack an addition, so they keep it.
             if removal.origin == self._gossip.member.name and removal in self._orders():
-                self._events.create_override(removal.key, WITHDRAWN, TTL_MAX_S)
+                self._events.create(
+                    SIGNING_KEYS, key_order(service_of(removal), key_id_of(removal), WITHDRAWN)
+                )
         problem = "; ".join(problem for problem, _ in results if problem)
-        if not problem:
-            self._serving.on_event()  # workers get the keys at once
-        elif problem != self._problem:
+        if not problem and self._front:
+            self._front.end_leases()  # workers get the keys at once
+        elif problem and problem != self._problem:
             self._warn(f"an order of `edge signing-keys` is not applied: {problem}")
         self._problem = problem
 

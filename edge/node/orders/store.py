@@ -16,13 +16,13 @@ from typing import NamedTuple
 
 from edge.cache.disk.workers import BusyError, Workers
 from edge.config import Config
+from edge.decide.orders.table import is_stored
 from edge.gossip import GossipNode
 from edge.model import Address, ConfigError, Durable, EventKind, GossipEvent, UrgentEvent
 from edge.node.orders.state_file import Changes, Contents, StateFile, Summary
 from edge.node.sqlite_file import DamagedStateError, UnusableStateError
 from edge.state.orders.purges import Entry, SavedPurges
 from edge.state.orders.revocations import Revocations
-from edge.wire.key_commands import PREFIX as KEY_COMMANDS
 
 log = logging.getLogger(__name__)
 
@@ -301,8 +301,3 @@ class OrderStore:
 
     def _report(self, kind: type[GossipEvent], text: str) -> None:
         self._on_event(kind("state", self._node.member.name, text, time.monotonic()))
-
-
-def is_stored(event: Durable) -> bool:
-    """Whether an event belongs in the file. The results of key commands are in the keys file, which operators edit."""
-    return not (event.kind is EventKind.OVERRIDE and event.key.startswith(KEY_COMMANDS))

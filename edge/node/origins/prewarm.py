@@ -26,7 +26,8 @@ from edge.cache.backend import Backend
 from edge.cache.base import NodeCache
 from edge.cache.segment_names import folder_of
 from edge.config import Config
-from edge.decide.orders.announced import DELAY_MAX_S
+from edge.decide.orders.schedule import DELAY_MAX_S
+from edge.decide.orders.table import ANNOUNCEMENTS, SCHEDULED_EVENTS
 from edge.decide.origins.popularity import (
     Trend,
     popular_rewinds,
@@ -35,15 +36,13 @@ from edge.decide.origins.popularity import (
     stream_of,
 )
 from edge.decide.origins.prewarm import ReadyStreams, may_prefetch, select_rewinds
-from edge.decide.overload.policy import DegradationPolicy
-from edge.model import Durable, EventKind, Status
+from edge.model import Status
 from edge.node.member_queries import MemberQueries
-from edge.node.orders.announcements import ANNOUNCED_MAX, Announcements
 from edge.node.orders.events import DurableEvents
-from edge.node.orders.schedule import Schedule
+from edge.node.orders.schedule import ANNOUNCED_MAX, Schedule
 from edge.node.origins.prefetch import WAITING, Job, JobRunner
+from edge.public.overload.protection import Overload
 from edge.state.bounded import BoundedDict
-from edge.state.overload.traffic import Traffic
 from edge.state.view import ClusterView
 
 log = logging.getLogger(__name__)
@@ -73,9 +72,6 @@ class Prewarmer:
 
     Args:
         config: all settings of the node.
-
-    Raises:
-        ConfigError: an entry of `prewarm.events` is invalid.
     """
 
     def __init__(
@@ -85,26 +81,21 @@ class Prewarmer:
         view: Callable[[], ClusterView],
         cache: NodeCache,
         backend: Backend,
-        traffic: Traffic,
-        policy: Callable[[], DegradationPolicy],
+        overload: Overload,
         events: DurableEvents,
         queries: MemberQueries,
-        is_behind: Callable[[], bool] = bool,  # see `SessionRate`
-        schedule: Schedule | None = None,
-        wall: Callable[[], float] = time.time,  # this node's clock, seconds since 1970
+        schedule: Schedule,
     ) -> None:
         self._view = view
         self._cache = cache
         self._backend = backend
-        self._traffic = traffic
-        self._policy = policy
+        self._overload = overload
         self._queries = queries
         self._asking = asyncio.Lock()  # one round at a time, because it makes every node work
-        self._schedule = schedule
+        self.schedule = schedule
         self._config = config.prewarm
-        self._runner = JobRunner(config, cache, backend, is_behind)
+        self._runner = JobRunner(config, cache, backend, lambda: overload.judge.session_rate.is_behind)
         self._ready_streams = ReadyStreams(config.prewarm.rate_min)
-        self.announcements = Announcements(view, events, config.prewarm.events, wall)
         self._tasks: dict[Job, asyncio.Task[None]] = {}
         # By path
         self._announced = BoundedDict[str, Job](ANNOUNCED_MAX)
@@ -113,7 +104,8 @@ class Prewarmer:
         self._changed = asyncio.Event()
         self._running = True
         self.counters = self._runner.counters
-        events.subscribe(EventKind.SCHEDULE, "", self._on_event)
+        for order_type in (ANNOUNCEMENTS, SCHEDULED_EVENTS):  # a new one may be due at once
+            events.subscribe(order_type, lambda _: self._changed.set())
         queries.handlers[_QUESTION] = self._answer
 
     @property
@@ -128,7 +120,7 @@ class Prewarmer:
             while True:
                 self.update()
                 with suppress(TimeoutError):
-                    async with asyncio.timeout(self._pause_s()):
+                    async with asyncio.timeout(min(UPDATE_EVERY_S, self.schedule.next_s())):
                         await self._changed.wait()
                         self._changed.clear()
         finally:
@@ -140,19 +132,13 @@ class Prewarmer:
     def update(self) -> None:
         """Start and end jobs."""
         now = time.monotonic()
-        policy = self._policy()
-        schedule = self._schedule
-        self._runner.update_unused(self._traffic.was_requested, now)
-        due = self.announcements.due()
-        if schedule:
-            due += schedule.due()
-            self._runner.scale_budgets(schedule.budget_factor())
-        scheduled = (path for event in (schedule.events if schedule else ()) for path in event.paths)
-        for path in self._announced.keys() - self.announcements.paths().union(scheduled):
+        self._runner.update_unused(self._overload.traffic.was_requested, now)
+        self._runner.scale_budgets(self.schedule.budget_factor())
+        for path in self._announced.keys() - self.schedule.paths():
             self._cancel(self._announced.pop(path))
-        for path in dict.fromkeys(due):
+        for path in self.schedule.due():
             self._fetch_announced(path, now)
-        if self._config.enabled and may_prefetch(self._view(), policy):
+        if self._config.enabled and may_prefetch(self._view(), self._overload.policy):
             streams = popular_streams(self._view(), now, self._config.prefer)
             self._keep_ready(self._ready_streams.update(streams, self._view(), now))
             self._fetch_rewinds(streams, now)
@@ -196,21 +182,12 @@ class Prewarmer:
         return self._announced_json()
 
     def _announced_json(self) -> list[dict[str, Any]]:
-        return [entry | self._progress(entry) for entry in self.announcements.to_json()]
+        return [entry | self._progress(entry) for entry in self.schedule.announcements()]
 
     def _progress(self, announcement: dict[str, Any]) -> dict[str, Any]:
         job = self._announced.get(announcement["path"]) if announcement["begun"] else None
         problems = Counter(job.problems.values() if job else ())
         return {"stored": problems.pop("", 0), "waiting": problems.pop(WAITING, 0), "failed": dict(problems)}
-
-    def _on_event(self, _event: Durable) -> None:
-        """Call `update` soon: a new announcement or scheduled event may be due."""
-        self._changed.set()
-
-    def _pause_s(self) -> float:
-        schedule = self._schedule
-        waits = (self.announcements.next_s(), schedule.next_s() if schedule else None)
-        return min([UPDATE_EVERY_S, *(wait_s for wait_s in waits if wait_s is not None)])
 
     def _fetch_announced(self, path: str, now: float) -> None:
         self._cancel(self._announced.get(path))

@@ -4,18 +4,10 @@ from collections.abc import Callable
 from typing import Any
 
 from edge.config.origins import OriginServer, parse_origins
-from edge.decide.orders.origin_changes import (
-    KEY_PREFIX,
-    ORIGINS_MAX,
-    OriginChange,
-    change_origins,
-    parse_change,
-    parse_url,
-)
-from edge.gossip import GossipNode
-from edge.model import ConfigError, EventKind
+from edge.decide.orders.origin_changes import ACTIONS, ORIGINS_MAX, OriginChange, change_origins, parse_url
+from edge.decide.orders.table import ORIGIN_CHANGES
+from edge.model import ConfigError
 from edge.node.orders.events import DurableEvents
-from edge.node.orders.operator_changes import ACTIONS, OperatorChanges
 from edge.node.origins.streams import StreamMonitor
 from edge.node.services import Services
 
@@ -24,8 +16,7 @@ class OriginRegistry:
     """Creates, applies and lists the changes of origins.
 
     Args:
-        node: stores and distributes the events.
-        events: creates them, and reports new ones.
+        events: has the changes.
         services: the services whose origins change.
         default: the origins of section `cache`.
         states: describes all origins, as `OriginMonitor.status`.
@@ -34,7 +25,6 @@ class OriginRegistry:
 
     def __init__(
         self,
-        node: GossipNode,
         events: DurableEvents,
         services: Services,
         default: tuple[OriginServer, ...],
@@ -42,13 +32,12 @@ class OriginRegistry:
         *,
         streams: StreamMonitor,
     ) -> None:
-        self.changes = OperatorChanges(node, events, parse_change, self._lasts)
-        self._name = node.member.name
+        self._events = events
         self._services = services
         self._default = default
         self._states = states
         self.streams = streams
-        events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, lambda _: services.refresh())
+        events.subscribe(ORIGIN_CHANGES, lambda _: services.refresh())
 
     def change(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Create a change from one of `add`, `drain`, `remove` and `reset`, which is a URL, and from other fields.
@@ -61,32 +50,30 @@ class OriginRegistry:
         url = parse_url(fields[action])
         service = fields.get("service", "")
         configured = self._configured(service)
-        changes = [change for change in self.changes.all() if change.service == service]
+        changes = [change for change in self._events.orders(ORIGIN_CHANGES) if change.service == service]
         listed = {origin.name: origin for origin in change_origins(configured, changes)}
         stored = [change for change in changes if change.action in ("add", "drain")]
-        known = {origin.name: origin for origin in configured} | {
-            change.server.url: change.server for change in stored
-        }
+        known = {origin.name: origin for origin in configured}
+        known |= {change.server.url: change.server for change in stored}
         if action != "add" and url not in known:
             hint = f"the origins of {_describe(service)} are: {', '.join(known)}"
             raise ConfigError(action, f"{url} is not among them", hint)
         if action == "add" and url not in listed and len(listed) >= ORIGINS_MAX:
             raise ConfigError("add", f"{_describe(service)} has {len(listed)} origins", "remove one first")
-        if action in ("drain", "remove") and [name for name, origin in listed.items() if origin.weight] == [
-            url
-        ]:
+        in_use = [name for name, origin in listed.items() if origin.weight]
+        if action in ("drain", "remove") and in_use == [url]:
             raise ConfigError(
                 action, f"{url} is the only origin of {_describe(service)}", "add another one first"
             )
         _, priority, weight, _ = known.get(url, OriginServer(url))
         server = OriginServer(url, fields.get("priority", priority), fields.get("weight", max(1, weight)))
-        return self.changes.add(OriginChange(service, server, action))
+        return self._events.create_change(ORIGIN_CHANGES, OriginChange(service, server, action))
 
     def status(self) -> dict[str, Any]:
         """All origins, the best of each service first: by health, priority, failed requests and latency."""
         changes = {
             (stored.service, stored.server.url): stored
-            for stored in self.changes.all()
+            for stored in self._events.orders(ORIGIN_CHANGES)
             if stored.action != "reset"
         }
         listed = []
@@ -94,11 +81,19 @@ class OriginRegistry:
             change = changes.get((state["service"], state["url"]))
             listed.append(state | {"changed_at": change.accepted_by if change else ""})
         return {
-            "self": self._name,
+            "self": self._events.node_name,
             "origins": sorted(listed, key=_order),
             "streams": self.streams.status(),
             "chosen": self.streams.chosen(),
         }
+
+    def has_effect(self, change: OriginChange) -> bool:
+        """Whether a change still has an effect."""
+        try:
+            configured = [server.name for server in self._configured(change.service)]
+        except ConfigError:  # its service does not exist any more
+            return False
+        return change.server.url in configured if change.action == "remove" else change.action != "reset"
 
     def _configured(self, service: str) -> tuple[OriginServer, ...]:
         """The origins of a service without its changes.
@@ -114,16 +109,8 @@ class OriginRegistry:
             raise ConfigError("service", f"no service is called {service!r}", f"known are: {known}")
         if found.origins:
             return parse_origins("", found.origins)
-        return change_origins(self._default, [change for change in self.changes.all() if not change.service])
-
-    def _lasts(self, change: OriginChange) -> bool:
-        """Whether a change still has an effect."""
-        try:
-            configured = [server.name for server in self._configured(change.service)]
-        except ConfigError:  # its service does not exist any more
-            return False
-        return change.action in ("add", "drain") or (
-            change.action == "remove" and change.server.url in configured
+        return change_origins(
+            self._default, [change for change in self._events.orders(ORIGIN_CHANGES) if not change.service]
         )
 
 

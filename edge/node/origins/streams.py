@@ -4,7 +4,6 @@ It also applies the origin that an operator has chosen for a stream.
 """
 
 import asyncio
-import logging
 import time
 from collections import Counter
 from collections.abc import Callable
@@ -16,34 +15,20 @@ from msgspec.structs import replace
 from edge.cache.base import NodeCache
 from edge.cache.purge import Purge
 from edge.decide.orders.origin_changes import parse_url
-from edge.decide.origins.moves import (
-    CHOICE_PREFIX,
-    KEY_PREFIX,
-    MOVE_TTL_S,
-    RESTART_PREFIX,
-    Choice,
-    Move,
-    Reason,
-    event_key,
-    parse_choice,
-    parse_move,
-)
+from edge.decide.orders.table import MOVES, ORIGIN_CHOICES, RESTARTS, Text
+from edge.decide.origins.moves import MOVE_TTL_S, Choice, Move, Reason, StreamMove
 from edge.decide.origins.stream_checks import StreamChecks
 from edge.gossip import GossipNode
-from edge.gossip.events import EventRejectedError
 from edge.http.keys import BadTargetError
-from edge.model import BODY_MAX_BYTES, ConfigError, Durable, EventKind, GossipEvent, UrgentEvent
+from edge.model import ConfigError, Durable, GossipEvent, UrgentEvent
 from edge.node.orders.events import DurableEvents
-from edge.node.orders.operator_changes import OperatorChanges
-
-log = logging.getLogger(__name__)
 
 REPORT_EVERY_S = 0.5
 REPORTED_MAX = 256  # streams
 CHECKED_MAX = 64  # streams at a time
-_RESTART_TTL_S = 60
-# Of the event log, so that operators' orders have room
-_LOG_SHARES = {KEY_PREFIX: 0.25, RESTART_PREFIX: 0.125}
+# Shares of the event log that these may fill
+_MOVES_SHARE = 0.25
+_RESTARTS_SHARE = 0.125
 
 
 class StreamMonitor:
@@ -73,12 +58,11 @@ class StreamMonitor:
         self._on_event = on_event
         self._reported: dict[str, tuple[bool, str]] = {}  # whether it is stuck, and where it has moved
         self.not_announced = 0  # moves and restarts; each node then has to notice them by itself
-        self.choices = OperatorChanges(node, events, parse_choice, lambda choice: bool(choice.origin))
         self._streams.announce = self._announce_move
         self._streams.announce_restart = self._announce_restart
-        events.subscribe(EventKind.OVERRIDE, RESTART_PREFIX, self._on_restart)
-        events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, self._on_move)
-        events.subscribe(EventKind.OVERRIDE, CHOICE_PREFIX, self._on_choice)
+        events.subscribe(RESTARTS, self._on_restart)
+        events.subscribe(MOVES, self._on_move)
+        events.subscribe(ORIGIN_CHOICES, self._on_choice)
 
     @property
     def moves(self) -> Counter[str]:
@@ -143,11 +127,11 @@ class StreamMonitor:
         if url and url not in origins:
             hint = f"the origins of this stream that are not drained are: {', '.join(origins)}"
             raise ConfigError("origin", f"{url} is not among them", hint)
-        return self.choices.add(Choice(path, url, self._events.wall_s()))
+        return self._events.create_change(ORIGIN_CHOICES, Choice(path, url, self._events.wall_s()))
 
     def chosen(self) -> dict[str, str]:
         """The origins that operators have chosen, by stream."""
-        return {choice.path: choice.origin for choice in self.choices.all() if choice.origin}
+        return {choice.path: choice.origin for choice in self._events.orders(ORIGIN_CHOICES) if choice.origin}
 
     def report(self) -> None:
         """Create an event for each stream whose state has changed."""
@@ -174,7 +158,7 @@ class StreamMonitor:
         return path
 
     def _end_moves_to_drained(self) -> None:
-        """Or else the stream would move there again when the drain ends."""
+        """End the moves to origins that are drained. Otherwise their streams would go there when the drain ends."""
         for stream, move in list(self._streams.moves()):
             if move.to not in self._service_of(stream)[1]:
                 if self._streams.moved[stream].is_own:
@@ -191,40 +175,42 @@ class StreamMonitor:
         return name, self._streams.origins_of(stream, origin.pool) if origin else []
 
     def _announce_move(self, stream: str, move: Move) -> None:
-        self._announce(KEY_PREFIX, event_key(stream, move, self._node.member.zone), move.body, MOVE_TTL_S)
+        order = StreamMove.decided_in(self._node.member.zone, stream, move)
+        if not self._events.try_to_create(MOVES, order, _MOVES_SHARE * self._events_max):
+            self.not_announced += 1
 
     def _announce_restart(self, purge: Purge) -> None:
-        self._announce(RESTART_PREFIX, RESTART_PREFIX + purge.value[1:], purge.what, _RESTART_TTL_S)
-
-    def _announce(self, prefix: str, key: str, body: str, ttl_s: int) -> None:
-        others = sum(event.key.startswith(prefix) and event.key != key for event in self._node.durables())
-        try:
-            if others >= _LOG_SHARES[prefix] * self._events_max or len(body.encode()) > BODY_MAX_BYTES:
-                raise EventRejectedError("there are too many such events, or the names are too long")
-            self._events.create_override(key, body, ttl_s)
-        except (EventRejectedError, ConfigError) as error:
+        order = Text(purge.value[1:], purge.what)
+        if not self._events.try_to_create(RESTARTS, order, _RESTARTS_SHARE * self._events_max):
             self.not_announced += 1
-            log.debug("other nodes are not told of %s: %s", key, error)
 
     def _on_restart(self, event: Durable) -> None:
-        if event.origin != self._events.node_name:
-            with suppress(ConfigError):
-                path = f"/{event.key.removeprefix(RESTART_PREFIX)}"
-                self._streams.revalidate(
-                    Purge("prefix" if event.body == "prefix" else "url", path, soft=True)
-                )
+        """Revalidate the objects of a stream at which another node has noticed a restart of the encoder."""
+        restart = RESTARTS.read(event)
+        if restart and event.origin != self._events.node_name:
+            with suppress(ConfigError):  # the path is invalid
+                purge = Purge("prefix" if restart.body == "prefix" else "url", f"/{restart.name}", soft=True)
+                self._streams.revalidate(purge)
 
     def _on_move(self, event: Durable) -> None:
-        if parsed := parse_move(event, self._node.member.zone):
-            choice = self._streams.choice_of(parsed[0])
-            if choice is None or choice.at < event.created_s:
-                for_s = event.expires_ms / 1000 - self._events.wall_s()
-                self._streams.apply(*parsed, for_s, is_own=event.origin == self._events.node_name)
+        """Follow the move of a stream, unless it is for another zone, or an operator has chosen its origin since."""
+        order = MOVES.read(event)
+        if order is None or order.only_in not in (None, self._node.member.zone):
+            return
+        choice = self._streams.choice_of(order.stream)
+        if choice is None or choice.at < event.created_s:
+            for_s = event.expires_ms / 1000 - self._events.wall_s()
+            self._streams.apply(
+                order.stream, order.move, for_s, is_own=event.origin == self._events.node_name
+            )
 
     def _on_choice(self, event: Durable) -> None:
-        """A new choice replaces the move of its stream. Nothing says that the origins are aligned."""
-        self._streams.choices = sorted(self.choices.all(), key=lambda choice: -choice.at)
-        if choice := parse_choice(event):
+        """Apply an operator's choice of an origin. While it is new, it replaces the move of its stream.
+
+        Nothing says that the two origins have the same segment numbers, so it is treated like a restart.
+        """
+        self._streams.choices = sorted(self._events.orders(ORIGIN_CHOICES), key=lambda choice: -choice.at)
+        if choice := ORIGIN_CHOICES.read(event):
             stream = self._streams.name_of(choice.path)
             _, origins = self._service_of(stream)
             if origins and (for_s := choice.at + MOVE_TTL_S - self._events.wall_s()) > 0:

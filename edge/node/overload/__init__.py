@@ -1,1 +1,1 @@
-"""The subject "overload" of `edge.node`."""
+"""The two loops that measure a node, call `edge.decide.overload`, and tell the cluster the results."""

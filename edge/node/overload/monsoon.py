@@ -6,7 +6,6 @@ and on Kubernetes as an Event of the pod.
 
 import asyncio
 import difflib
-import logging
 import time
 from collections import deque
 from collections.abc import Callable
@@ -15,35 +14,21 @@ from typing import Any
 
 from edge.cache.base import NodeCache
 from edge.config import MonsoonConfig
-from edge.decide.overload.level import Mode, Monsoon, Transition
-from edge.decide.overload.override import (
-    KEY_PREFIX,
-    Override,
-    active_override,
-    create_override,
-    parse_override,
-)
-from edge.decide.overload.policy import policy_for_level
-from edge.decide.overload.shortages import (
-    Kind,
-    Shortage,
-    Shortages,
-    ThinLink,
-    automatic_policy,
-    describe,
-    describe_override,
-)
-from edge.decide.overload.signals import LocalSignals, Signals, collect_signals, zone_levels
+from edge.decide.orders.table import OVERRIDES
+from edge.decide.overload.caps import CapReason
+from edge.decide.overload.level import Mode, Monsoon, Transition, zone_levels
+from edge.decide.overload.override import Override, active_override, create_override
+from edge.decide.overload.policy import DegradationPolicy, policy_for, policy_for_level, with_remedies
+from edge.decide.overload.shortages import Shortage, Signals, ThinLink
+from edge.decide.overload.thresholds import Cause
 from edge.gossip import GossipNode
 from edge.kubernetes.events import EventType
 from edge.kubernetes.platform import Kubernetes
-from edge.model import ConfigError, Durable, EventKind, GossipEvent
+from edge.model import ConfigError, Durable, GossipEvent
 from edge.net.lag import LagMeter
 from edge.net.text import printable
-from edge.node.orders.events import DurableEvents
-from edge.public.shedding import LoadShedder
-
-log = logging.getLogger(__name__)
+from edge.node.orders.events import DurableEvents, warn_unreadable
+from edge.public.overload.protection import Overload
 
 UPDATE_EVERY_S = 0.5
 HISTORY_MAX = 256  # transitions
@@ -51,7 +36,7 @@ OVERRIDE_DEFAULT_S = 600
 _WITHDRAWAL_S = 60  # long enough to reach all nodes
 _OUTAGE_LEVEL = 2  # whose remedies apply to a stream whose origin fails
 # Shortages that do not change the level each time that their remedies change.
-_LOGGED = (Kind.ORIGIN, Kind.LINK, Kind.BANDWIDTH)
+_LOGGED = (Cause.OUTAGE, Cause.LINK, Cause.BANDWIDTH)
 _KUBERNETES_EVENTS: dict[Mode, tuple[str, EventType]] = {
     Mode.CLEAR: ("MonsoonClear", "Normal"),
     Mode.WATCH: ("MonsoonWatch", "Normal"),
@@ -73,8 +58,7 @@ class MonsoonRunner:
         *,
         node: GossipNode,
         cache: NodeCache,
-        load_shedder: LoadShedder,
-        has_lower: Callable[[str], bool],  # whether the players of a media playlist have a lower rendition
+        overload: Overload,
         scheduled_growth: Callable[[], float],  # viewers a second
         lag: LagMeter,
         events: DurableEvents,
@@ -84,7 +68,6 @@ class MonsoonRunner:
         self._node = node
         self._cache = cache
         self._remedies = cache.remedies
-        self._has_lower = has_lower
         self._scheduled_growth = scheduled_growth
         self._lag = lag
         self._events = events
@@ -92,17 +75,17 @@ class MonsoonRunner:
         self._kubernetes = kubernetes
         self._config = config
         self._machine = Monsoon(config)
-        self.load_shedder = load_shedder
+        self.overload = overload
         self.outages = cache.remedies.outages
         self.links = cache.remedies.links
-        self.shortages: list[Shortage] = []
+        self.shortages: list[Shortage] = []  # those that operators see
         self._overrides: dict[str, Override] = {}  # by key
         self._override: Override | None = None  # the one that applies to this node
         self._signals = Signals()
         self._changed_at = time.time()
         self._history: deque[dict[str, Any]] = deque(maxlen=HISTORY_MAX)
         self.transitions = dict.fromkeys(Mode, 0)  # by the new mode
-        events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, self._on_override)
+        events.subscribe(OVERRIDES, self._on_override)
 
     @property
     def level(self) -> int:
@@ -121,41 +104,19 @@ class MonsoonRunner:
             await asyncio.sleep(UPDATE_EVERY_S)
 
     def update(self) -> None:
-        """Collect the signals, and apply the remedies that they call for."""
+        """Collect the signals, and apply the remedies for the shortages that they show."""
         now = time.monotonic()
         wall_ms = int(1000 * self._events.wall_s())
-        for key in [override.key for override in self._overrides.values() if not override.is_active(wall_ms)]:
-            del self._overrides[key]
+        self._overrides = {
+            key: override for key, override in self._overrides.items() if override.is_active(wall_ms)
+        }
         member = self._node.member
         self._override = active_override(self._overrides.values(), member.name, member.zone, wall_ms)
-        audience = self.load_shedder.audience
-        level_max = self._level_max()
-        self.outages.update(now)
-        self.links.set_enabled(enabled=level_max > 0)
-        links = self._update_links(now)
-        view = self._node.view()
-        audience.update_cap(view, self._scheduled_growth(), now, may_cap=level_max > 0 and not self._override)
-        cap = audience.capacity_cap
-        local = LocalSignals(
-            self.outages.failed_share,
-            max(self._lag.lag_s, self._cache.lag_s),
-            self._override,
-            self._node.answered(now),
-            thin_link=bool(links),
-            capped=cap.kbps is not None,
-            stretch=max(1.0, audience.safe_load_max.capacity / max(1, audience.safe_load.capacity)),
-        )
-        self._signals = collect_signals(view, local)
+        self._signals = self._measure(now)
         transition = self._machine.update(self._signals, now)
-        shortages = Shortages(
-            level=self.level,
-            conditions=self._machine.tracker.conditions if level_max and not self._override else {},
-            outages=self.outages.streams if level_max else (),
-            links=links,
-            cap_kbps=cap.kbps,
-            cap_load=cap.load,
-        )
-        self._apply(shortages, min(level_max, _OUTAGE_LEVEL), now)
+        policy = policy_for(self._machine.shortages, self.level, self._config)
+        self._apply(policy)
+        self._show(with_remedies(self._machine.shortages, policy, self._config), now)
         if transition:
             self._report(transition)
 
@@ -173,15 +134,13 @@ class MonsoonRunner:
         override = create_override(scope, name, level, int(1000 * self._events.wall_s()) + 1000 * for_s)
         self._check_name(override)
         ttl_s = _WITHDRAWAL_S if level is None else for_s
-        event = self._events.create_override(override.key, override.body, ttl_s)
+        event = self._events.create(OVERRIDES, override, ttl_s)
         return event | {"about": override.target, "level": level, "until": override.until_ms / 1000}
 
     def status(self) -> dict[str, Any]:
         """Mode, signals, policy, overrides and past transitions, for `/v1/monsoon`."""
         machine = self._machine
         view = self._node.view()
-        signals = asdict(self._signals) | {"side": self._signals.side.value}
-        del signals["override"]
         return {
             "self": view.self_name,
             "mode": machine.state.mode.value,
@@ -189,47 +148,75 @@ class MonsoonRunner:
             "since": self._changed_at,
             "reason": machine.reason,
             "automatic": {"mode": machine.automatic.mode.value, "level": machine.automatic.level},
-            "override": self._override.key if self._override else None,
-            "signals": {name: _round(value) for name, value in signals.items()},
-            "shortages": [shortage._asdict() for shortage in self.shortages],
-            "measures": asdict(self.load_shedder.audience.policy),
-            "zones": [asdict(zone) for zone in zone_levels(view)],
+            "override": OVERRIDES.key_of(self._override) if self._override else None,
+            "signals": _signals_json(self._signals),
+            "shortages": [_shortage_json(shortage) for shortage in self.shortages],
+            "measures": asdict(self.overload.policy),
+            "zones": [zone._asdict() for zone in zone_levels(view)],
             "overrides": [_override_json(self._overrides[key]) for key in sorted(self._overrides)],
             "transitions": list(self._history),
         }
 
     def _level_max(self) -> int:
         """The highest level whose remedies may be applied to single streams and services."""
-        if self._override is not None and self._override.level == 0:
-            return 0
         automatic = self._config.level_max if self._config.enabled else 0
-        return max(automatic, self._override.level or 0) if self._override else automatic
+        if self._override is None:
+            return automatic
+        return (
+            max(automatic, self._override.level) if self._override.level else 0
+        )  # level 0 ends all remedies
+
+    def _measure(self, now: float) -> Signals:
+        """Let the judges of outages, links and bandwidth catch up, and collect their results with the other signals."""
+        has_remedies = self._level_max() > 0
+        view = self._node.view()
+        judge = self.overload.judge
+        self.outages.update(now)
+        self.links.set_enabled(enabled=has_remedies)
+        links = self._update_links(now)
+        may_cap = has_remedies and not self._override
+        self.overload.update_bandwidth(view, self._scheduled_growth(), now, may_cap=may_cap)
+        signals = Signals(
+            quality=self._node.answered(now),
+            origin_failures=self.outages.failed_share,
+            outages=self.outages.streams if has_remedies else (),
+            links=links,
+            cap_kbps=judge.bandwidth.kbps,
+            bandwidth_load=judge.bandwidth.load,
+            lag_s=max(self._lag.lag_s, self._cache.lag_s),
+            override=self._override,
+        )
+        return signals.with_cluster(
+            view, max(1.0, judge.capacity_max.viewers / max(1, judge.capacity.viewers))
+        )
 
     def _update_links(self, now: float) -> list[ThinLink]:
         """Withdraw or restore renditions, and return the links that are too thin."""
         thin = []
         for service, link in sorted(self.links.states.items()):
-            link.update(self._has_lower, now)
+            link.update(self.overload.ladders.has_lower, now)
             if link.prefers_detour or link.is_short(now):
                 thin.append(
                     ThinLink(service, link.prefers_detour, link.is_short(now), sorted(link.withdrawn))
                 )
         return thin
 
-    def _apply(self, shortages: Shortages, outage_level: int, now: float) -> None:
-        """Apply the remedies, and report those that have changed."""
-        config = self._config
-        audience = self.load_shedder.audience
-        override = self._override
-        policy = policy_for_level(self.level, config) if override else automatic_policy(shortages, config)
-        audience.policy = policy
-        audience.withdrawn = frozenset(name for link in shortages.links for name in link.withdrawn)
+    def _apply(self, policy: DegradationPolicy) -> None:
+        """Give the policy to the parts that carry it out."""
+        self.overload.policy = policy
+        caps = self.overload.caps
+        caps.set_for_node(CapReason.OVERRIDE, policy.cap_kbps if self._override else None)
+        caps.set_for_node(CapReason.BANDWIDTH, None if self._override else policy.cap_kbps)
+        caps.withdrawn = frozenset(name for link in self._signals.links for name in link.withdrawn)
         self._node.backup.wide = policy.backup_channel
-        self._remedies.set_policies(policy, policy_for_level(outage_level, config))
-        before = {shortage[:2]: shortage for shortage in self.shortages if shortage.kind in _LOGGED}
-        self.shortages = [describe_override(policy, override.target)] if override else []
-        self.shortages += describe(shortages, policy)
-        after = {shortage[:2]: shortage for shortage in self.shortages if shortage.kind in _LOGGED}
+        in_outage = policy_for_level(min(self._level_max(), _OUTAGE_LEVEL), self._config)
+        self._remedies.set_policies(policy, in_outage)
+
+    def _show(self, shortages: list[Shortage], now: float) -> None:
+        """Replace the shortages that operators see, and log those that have begun, ended or got another remedy."""
+        before = _logged(self.shortages)
+        after = _logged(shortages)
+        self.shortages = shortages
         for key, shortage in (before | after).items():
             if key not in after:
                 self._log(f"over for {shortage.whom}: {shortage.what}", now)
@@ -262,14 +249,11 @@ class MonsoonRunner:
 
     def _on_override(self, event: Durable) -> None:
         """Store an override and apply it at once; it replaces an earlier one for the same target."""
-        override = parse_override(event)
+        override = OVERRIDES.read(event)
         if override is None:
-            log.warning(
-                "override %s by %s is ignored; it may need a newer version: %s",
-                *(event.key, event.origin, event.body),
-            )
+            warn_unreadable("override", event)
             return
-        self._overrides[override.key] = override
+        self._overrides[event.key] = override
         self.update()
 
     def _check_name(self, override: Override) -> None:
@@ -284,15 +268,41 @@ class MonsoonRunner:
         raise ConfigError("name", f"no member is {verb} {override.name}", hint)
 
 
+def _logged(shortages: list[Shortage]) -> dict[tuple[Cause, str], Shortage]:
+    return {
+        (shortage.cause, shortage.service): shortage for shortage in shortages if shortage.cause in _LOGGED
+    }
+
+
+def _signals_json(signals: Signals) -> dict[str, Any]:
+    return {
+        "side": signals.side.value,
+        "lost_share": round(signals.lost_share, 4),
+        "quality": round(signals.quality, 4),
+        "origin_failures": round(signals.origin_failures, 4),
+        "thin_link": bool(signals.links),
+        "capped": signals.cap_kbps is not None,
+        "node_load": round(signals.node_load, 4),
+        "zone_load": round(signals.zone_load, 4),
+        "lag_s": round(signals.lag_s, 4),
+    }
+
+
+def _shortage_json(shortage: Shortage) -> dict[str, str]:
+    return {
+        "kind": shortage.cause.value,
+        "service": shortage.service,
+        "what": shortage.what,
+        "remedy": shortage.remedy,
+        "whom": shortage.whom,
+    }
+
+
 def _override_json(override: Override) -> dict[str, Any]:
     return {
-        "key": override.key,
+        "key": OVERRIDES.key_of(override),
         "about": override.target,
         "level": override.level,
         "until": override.until_ms / 1000,
         "by": override.accepted_by,
     }
-
-
-def _round(value: object) -> object:
-    return round(value, 4) if isinstance(value, float) else value

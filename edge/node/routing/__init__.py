@@ -1,1 +1,1 @@
-"""The subject "routing" of `edge.node`."""
+"""Keeps the inputs of `edge.decide.routing` current: reroutes, other CDNs, and whether nodes report true loads."""

@@ -6,32 +6,29 @@ from typing import Any
 
 from edge.config.cdns import CDNS_MAX
 from edge.config.protection import Protection
-from edge.decide.orders.cdn_changes import KEY_PREFIX, SETTINGS, CdnChange, is_drained, parse_change
+from edge.decide.orders.cdn_changes import SETTINGS, CdnChange, is_drained
+from edge.decide.orders.origin_changes import ACTIONS
+from edge.decide.orders.table import CDN_CHANGES
 from edge.decide.routing.cdns import CdnState
-from edge.gossip import GossipNode
-from edge.model import ConfigError, EventKind
+from edge.model import ConfigError
 from edge.node.cdns import Cdns
 from edge.node.orders.events import DurableEvents
-from edge.node.orders.operator_changes import ACTIONS, OperatorChanges
 
 
 class CdnRegistry:
     """Creates, applies and lists the changes of other CDNs.
 
     Args:
-        node: stores and distributes the events.
-        events: creates them, and reports new ones.
+        events: has the changes.
         cdns: the CDNs to change.
+        protection: says which services need tokens.
     """
 
-    def __init__(
-        self, node: GossipNode, events: DurableEvents, cdns: Cdns, protection: Callable[[], Protection]
-    ) -> None:
-        self.changes = OperatorChanges(node, events, parse_change, self._lasts)
-        self._name = node.member.name
+    def __init__(self, events: DurableEvents, cdns: Cdns, protection: Callable[[], Protection]) -> None:
+        self._events = events
         self._cdns = cdns
         self._protection = protection
-        events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, lambda _: cdns.refresh())
+        events.subscribe(CDN_CHANGES, lambda _: cdns.refresh())
 
     def change(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Create a change from one of `add`, `drain`, `remove` and `reset`, which is a name, and from settings.
@@ -43,7 +40,11 @@ class CdnRegistry:
         [action] = [name for name in ACTIONS if name in fields]
         name = fields[action]
         configured = {cdn.name: cdn for cdn in self._cdns.configured}
-        earlier = {stored.name: stored for stored in self.changes.all() if stored.action in ("add", "drain")}
+        earlier = {
+            stored.name: stored
+            for stored in self._events.orders(CDN_CHANGES)
+            if stored.action in ("add", "drain")
+        }
         if action != "add" and name not in configured | earlier:
             known = ", ".join(configured | earlier) or "none"
             raise ConfigError(action, f"no CDN is called {name!r}", f"known are: {known}")
@@ -53,12 +54,14 @@ class CdnRegistry:
         settings |= {key: fields[key] for key in SETTINGS if key in fields}
         change = CdnChange(name, action, settings)
         change.apply(configured.get(name))
-        return self.changes.add(change)
+        return self._events.create_change(CDN_CHANGES, change)
 
     def status(self) -> dict[str, Any]:
         """All CDNs as this node sees them: those that get viewers first."""
         changed_at = {
-            change.name: change.accepted_by for change in self.changes.all() if change.action != "reset"
+            change.name: change.accepted_by
+            for change in self._events.orders(CDN_CHANGES)
+            if change.action != "reset"
         }
         states = sorted(
             self._cdns.selector.states, key=lambda state: (is_drained(state.cdn), not state.healthy)
@@ -71,11 +74,12 @@ class CdnRegistry:
             }
             for state in states
         ]
-        return {"self": self._name, "cdns": listed}
+        return {"self": self._events.node_name, "cdns": listed}
 
-    def _lasts(self, change: CdnChange) -> bool:
+    def has_effect(self, change: CdnChange) -> bool:
+        """Whether a change still has an effect."""
         configured = [cdn.name for cdn in self._cdns.configured]
-        return change.action in ("add", "drain") or (change.action == "remove" and change.name in configured)
+        return change.name in configured if change.action == "remove" else change.action != "reset"
 
 
 def _state_json(state: CdnState) -> dict[str, Any]:

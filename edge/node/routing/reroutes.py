@@ -1,24 +1,21 @@
 """Publishes this node's steps of reroutes, applies those of all nodes, and tells operators."""
 
 import asyncio
-import logging
 import time
 from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
 from edge.config import Config
+from edge.decide.orders.table import REROUTES
 from edge.decide.routing.reroute_planner import ReroutePlanner, turn_s
-from edge.decide.routing.reroutes import KEY_PREFIX, REROUTE_TTL_S, Phase, Reroute, parse_reroute
+from edge.decide.routing.reroutes import REROUTE_TTL_S, Phase, Reroute
 from edge.decide.viewers.path_quality import NetworkPath, PathStats, cluster_paths
 from edge.gossip import GossipNode
-from edge.gossip.events import EventRejectedError
-from edge.model import BODY_MAX_BYTES, ConfigError, Durable, EventKind, GossipEvent, UrgentEvent
+from edge.model import Durable, GossipEvent, UrgentEvent
 from edge.node.build import Serving
 from edge.node.orders.events import DurableEvents
 from edge.state.places import ZoneIsp
-
-log = logging.getLogger(__name__)
 
 PLAN_EVERY_S = 1.0
 
@@ -53,7 +50,7 @@ class Rerouter:
         self._expiries = dict[ZoneIsp, float]()  # Unix seconds
         self.steps = Counter[Phase]()  # that this node has published
         self.not_announced = 0
-        events.subscribe(EventKind.OVERRIDE, KEY_PREFIX, self._apply)
+        events.subscribe(REROUTES, self._apply)
 
     async def run(self) -> None:
         """Update every `PLAN_EVERY_S` until cancelled."""
@@ -93,18 +90,12 @@ class Rerouter:
         return [_path_json(path, paths[path]) for path in sorted(paths)]
 
     def _publish(self, reroute: Reroute) -> bool:
-        try:
-            if len(reroute.body.encode()) > BODY_MAX_BYTES:
-                raise EventRejectedError("the names are too long")
-            self._events.create_override(reroute.key, reroute.body, REROUTE_TTL_S)
-        except (EventRejectedError, ConfigError) as error:
-            self.not_announced += 1
-            log.debug("%s is not changed: %s", reroute.key, error)
-            return False
-        return True
+        is_published = self._events.try_to_create(REROUTES, reroute)
+        self.not_announced += not is_published
+        return is_published
 
     def _apply(self, event: Durable) -> None:
-        if (reroute := parse_reroute(event.body)) is None:
+        if (reroute := REROUTES.read(event)) is None:
             return
         before = self._reroutes.get(reroute.place)
         self._reroutes[reroute.place] = reroute

@@ -7,7 +7,6 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping
 
 from edge.cache.base import NodeCache
-from edge.decide.overload.caps import BANDWIDTH, LINK, OVERRIDE, SHARED, Limit, capped_viewers
 from edge.decide.routing.reroutes import Reroutes
 from edge.decide.viewers.health import ClusterHealth, by_place, cluster_health
 from edge.decide.viewers.path_quality import path_reports, sum_paths
@@ -16,8 +15,7 @@ from edge.gossip import GossipNode
 from edge.http.keys import path_of
 from edge.model import NO_HEALTH, PATH_MAX_BYTES, STUCK_STREAMS_TOLD, CappedViewers, PathQuality, ViewerHealth
 from edge.node.viewers.census import CensusTaker
-from edge.public.overload.ladders import VariantIndex
-from edge.public.overload.protection import Audience
+from edge.public.overload.protection import Overload
 from edge.public.port.front import FrontCache
 from edge.public.routing.steering_reports import RerouteReports
 from edge.public.viewers.health import SURVEY_EVERY_S, HealthMeter, Survey, add_surveys
@@ -41,10 +39,9 @@ class HealthMonitor:
         cache: knows the live streams.
         front: has the meters of other processes, if there is one.
         viewers_min: see `by_place`.
-        audience: has the bitrate caps.
+        overload: has the bitrate caps.
         reroutes: the current ones.
         reports: of the players that these have sent to other CDNs.
-        ladders: have the bitrates of withdrawn renditions.
         census: counts distinct viewers.
     """
 
@@ -56,16 +53,15 @@ class HealthMonitor:
         front: FrontCache | None,
         viewers_min: int,
         *,
-        audience: Audience,
+        overload: Overload,
         reroutes: Reroutes,
         reports: RerouteReports,
-        ladders: VariantIndex,
         census: CensusTaker,
     ) -> None:
-        self._ladders = ladders
+        self._ladders = overload.ladders
         self._census = census
         self._cut_off_until: dict[str, float] = {}  # by node
-        self._audience = audience
+        self._caps = overload.caps
         self._reroutes = reroutes
         self._reports = reports
         self._capped_at = BoundedDict[ZoneIsp, float](_CAPPED_PLACES_MAX)
@@ -136,37 +132,34 @@ class HealthMonitor:
             self._cut_off_until |= dict.fromkeys(partition.lost, now + _AFTER_PARTITION_S)
 
     def _capped(self, survey: Survey) -> tuple[CappedViewers, ...]:
-        audience = self._audience
+        """How many viewers have each cap. Those whose place is unknown count for that of this node."""
         own_zone, own_isp = self._place
         viewers = defaultdict[ZoneIsp, float](float)
         for (zone, isp, _), count in survey.viewers.items():
             viewers[zone or own_zone, isp or own_isp] += count
-        caps = {
-            OVERRIDE if audience.policy.hides_renditions else BANDWIDTH: audience.policy.cap_kbps,
-            SHARED: audience.others_cap_kbps,
-        }
-        of_node = [Limit(kbps, reason, (own_zone, "")) for reason, kbps in caps.items() if kbps]
-        return capped_viewers(viewers, audience.quality.caps.agreed, of_node, self._caps_of_streams())
+        return self._caps.count_viewers(viewers, self._caps_of_streams())
 
-    def _caps_of_streams(self) -> list[tuple[Limit, float]]:
-        """For each stream with withdrawn renditions: its cap, and its share of the viewers."""
-        withdrawn = self._audience.withdrawn
+    def _caps_of_streams(self) -> list[tuple[int, float]]:
+        """For each stream with withdrawn renditions: the highest bitrate that is left, and its share of the viewers."""
+        withdrawn = self._caps.withdrawn
         name_of = self._cache.streams.name_of
-        caps = {name_of(path_of(target)): self._ladders.limit_kbps(target, withdrawn) for target in withdrawn}
+        limits = {
+            name_of(path_of(target)): self._ladders.limit_kbps(target, withdrawn) for target in withdrawn
+        }
         viewers = self._census.own.watching
+        total = sum(viewers.values())
         return [
-            (Limit(kbps, LINK, (self._place[0], "")), viewers[stream] / sum(viewers.values()))
-            for stream, kbps in caps.items()
-            if kbps and viewers.get(stream)
+            (kbps, viewers[stream] / total) for stream, kbps in limits.items() if kbps and viewers.get(stream)
         ]
 
     def _paths(self, survey: Survey, now: float) -> tuple[PathQuality, ...]:
         """The quality of the paths to this node. What the node itself causes does not count against them."""
-        audience = self._audience
+        caps = self._caps
         paths = sum_paths((*survey.paths.items(), *self._reports.samples(now)))
         for (place, _), stats in paths.items():
-            if audience.withdrawn or audience.zone_cap_kbps or audience.quality.caps.cap(*place):
+            if caps.withdrawn or caps.zone_kbps or caps.kbps_at(place):
                 self._capped_at.put(place, now)
             if now < self._capped_at.get(place, -math.inf) + _AFTER_CAP_S:
-                stats.poor = 0 if audience.withdrawn else stats.stalled
+                # A cap explains low bitrates, and a thin link to the origin also explains stalls.
+                stats.poor = 0 if caps.withdrawn else stats.stalled
         return path_reports(paths, self._reroutes, self._viewers_min)

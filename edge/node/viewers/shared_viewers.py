@@ -11,10 +11,11 @@ from typing import Annotated, NamedTuple
 
 import msgspec
 
+from edge.decide.overload.caps import CapReason
 from edge.decide.routing.zone_address import own_share, sharing_address
 from edge.gossip import GossipNode
 from edge.node.member_queries import MemberQueries
-from edge.public.overload.protection import Audience
+from edge.public.overload.protection import Overload
 from edge.public.port.front import FrontCache
 from edge.state.overload.traffic import Traffic
 from edge.state.viewers.active import SAMPLE_SIZE, Sampling, ViewerSample
@@ -47,7 +48,7 @@ class SharedViewers:
         gossip: has the state of the cluster, and its keys.
         queries: asks the other members.
         traffic: counts viewers.
-        audience: has the bitrate caps.
+        overload: has the bitrate caps.
         front: counts viewers too, if there is one.
     """
 
@@ -56,13 +57,13 @@ class SharedViewers:
         gossip: GossipNode,
         queries: MemberQueries,
         traffic: Traffic,
-        audience: Audience,
+        overload: Overload,
         front: FrontCache | None,
     ) -> None:
         self._gossip = gossip
         self._queries = queries
         self._traffic = traffic
-        self._audience = audience
+        self._overload = overload
         self._front = front
         self.share = 1.0  # for how much each viewer counts here
         self._sample = ViewerSample()
@@ -103,7 +104,7 @@ class SharedViewers:
             for sample in known
             if sample.answer.cap_kbps and self.share < _SPREAD_SHARE
         ]
-        self._audience.others_cap_kbps = min(caps, default=None)
+        self._overload.caps.set_for_node(CapReason.SHARED, min(caps, default=None))
 
     def _take_sample(self) -> None:
         """Give the share to all processes that count viewers, and merge their samples."""
@@ -115,4 +116,4 @@ class SharedViewers:
         self._sample = dict(sorted(merged.items())[:SAMPLE_SIZE])
 
     async def _answer(self, _: str) -> _Answer:
-        return _Answer(list(self._sample), self._audience.policy.cap_kbps)
+        return _Answer(list(self._sample), self._overload.policy.cap_kbps)

@@ -1,1 +1,1 @@
-"""The subject "overload" of `edge.public`."""
+"""Applies what `edge.decide.overload` has decided to requests: room for sessions, bitrate caps and pacing."""

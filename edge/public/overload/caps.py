@@ -9,16 +9,16 @@
 """
 
 import math
-from collections.abc import Collection
-from dataclasses import dataclass
+from collections.abc import Callable
 
+from edge.decide.overload.caps import Caps
 from edge.http.keys import Kind, without_directives
 from edge.http.request import Client, Request
 from edge.http.response import Lease, Response, StoredResponse, count, text_response
 from edge.playlists.parse import PLAYLISTS
 from edge.public.overload.ladders import VariantIndex
 from edge.public.overload.pacing import Pacer
-from edge.public.overload.protection import Audience
+from edge.state.places import ZoneIsp
 
 CMSD = "CMSD-Dynamic"
 UNLIMITED_KBPS = 1_000_000  # ends a cap. A field without `mb` would do for Shaka Player, but not for dash.js.
@@ -26,42 +26,39 @@ RELEASE_S = 3600.0  # for which responses say that a cap has ended; a player may
 _REFUSAL = "this bitrate is not available at the moment; a lower one is\n"
 
 
-@dataclass(frozen=True, slots=True)
-class ZoneCaps:
-    """The caps of an `Audience` for responses that all viewers of the node share."""
-
-    zone_cap_kbps: int | None = None
-    withdrawn: Collection[str] = ()
-    has_place_caps: bool = False
-
-    def cap_kbps(self, _request: Request) -> int | None:
-        """The same for all viewers."""
-        return self.zone_cap_kbps
-
-
 class CapEnforcer:
-    """Applies the bitrate caps of an `audience` to viewers' requests.
+    """Applies bitrate caps to viewers' requests.
 
     Args:
         name: of this node.
+        caps: the current ones.
+        ladders: the bitrates of the renditions.
+        place_of: finds a viewer's place. A worker needs none, because its responses are for all places.
     """
 
-    def __init__(self, name: str, audience: Audience | ZoneCaps) -> None:
+    def __init__(
+        self,
+        name: str,
+        caps: Caps,
+        ladders: VariantIndex,
+        place_of: Callable[[Request], ZoneIsp] = lambda _: ("", ""),
+    ) -> None:
         self._name = name
-        self.audience = audience
-        self.ladders = VariantIndex()
+        self.caps = caps
+        self.ladders = ladders
+        self.place_of = place_of
         self._pacer = Pacer(self.ladders)
         self._release_until = -math.inf  # monotonic
         self.refused = 0  # requests for media playlists
 
     def is_withheld(self, request: Request) -> bool:
         """Whether a request is for the media playlist of a rendition that is withdrawn, or of a higher one."""
-        withdrawn = self.audience.withdrawn
+        withdrawn = self.caps.withdrawn
         return bool(withdrawn) and self.ladders.is_withheld(without_directives(request.key.target), withdrawn)
 
     def learn(self, target: str, playlist: StoredResponse) -> None:
         """Note the segments of a playlist that viewers get from another process."""
-        if self.audience.zone_cap_kbps is not None:
+        if self.caps.zone_kbps is not None:
             self._pacer.learn(without_directives(target), playlist)
 
     def refuse_withdrawn(self, request: Request) -> Response | None:
@@ -73,26 +70,30 @@ class CapEnforcer:
         count(response, self._count_refused)
         return response
 
-    def below_withdrawn(self, request: Request, cap_kbps: int | None) -> int | None:
+    def listed_kbps(self, request: Request) -> int | None:
+        """The highest bitrate that a new session learns of, kbit/s; None if it learns of all."""
+        return self._below_withdrawn(request, self.caps.listed_kbps_at(self.place_of(request)))
+
+    def _below_withdrawn(self, request: Request, cap_kbps: int | None) -> int | None:
         """A cap, lowered to below the withdrawn renditions of the stream whose playlist is requested."""
-        withdrawn = self.audience.withdrawn
+        withdrawn = self.caps.withdrawn
         target = without_directives(request.key.target)
         limit_kbps = self.ladders.limit_kbps(target, withdrawn) if withdrawn else None
         return min((kbps for kbps in (cap_kbps, limit_kbps) if kbps is not None), default=None)
 
     def apply(self, request: Request, response: Response) -> None:
         """Tell the player its cap, or that it has ended, and pace a segment. This runs for every hit."""
-        audience = self.audience
+        caps = self.caps
         stored = response.stored
-        cap_kbps = audience.zone_cap_kbps
-        has_caps = cap_kbps is not None or audience.has_place_caps or audience.withdrawn
+        cap_kbps = caps.zone_kbps
+        has_caps = cap_kbps is not None or caps.has_place_caps or caps.withdrawn
         if not (has_caps or request.received_at < self._release_until) or stored is None:
             return
         is_shared = request.client is Client.FRONT  # the response is stored for viewers of all providers
-        if audience.has_place_caps and not is_shared:
-            cap_kbps = audience.cap_kbps(request)
+        if caps.has_place_caps and not is_shared:
+            cap_kbps = caps.kbps_at(self.place_of(request))
         if stored.format in PLAYLISTS:
-            cap_kbps = self.below_withdrawn(request, cap_kbps)
+            cap_kbps = self._below_withdrawn(request, cap_kbps)
             target = without_directives(request.key.target)
             is_reloaded = cap_kbps is not None and self._pacer.learn(target, stored)
             # A cache in front has the field on playlists only, so a player would not learn that the cap has ended.
@@ -101,7 +102,7 @@ class CapEnforcer:
         if cap_kbps is not None and response.status in (200, 206) and request.key.kind is not Kind.INIT:
             response.pace = self._pacer.pace(request.key.target, stored, cap_kbps)
         # A stored field would outlast the cap. And whether a stream has withdrawn renditions is known for playlists.
-        if not (is_shared or audience.withdrawn):
+        if not (is_shared or caps.withdrawn):
             self._add_hint(request, response, cap_kbps)
 
     def _add_hint(self, request: Request, response: Response, cap_kbps: int | None) -> None:

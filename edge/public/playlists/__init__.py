@@ -1,1 +1,1 @@
-"""The subject "playlists" of `edge.public`."""
+"""What the phases `admit`, `edit` and `deliver` do with playlists: links, tokens in them, and compression."""

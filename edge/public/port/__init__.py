@@ -1,1 +1,1 @@
-"""The subject "port" of `edge.public`."""
+"""The sockets of the public port, how responses leave it, and the interface of a cache in front of it."""

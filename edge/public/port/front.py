@@ -49,9 +49,6 @@ class FrontCache(Backend, Protocol):
     def jobs(self) -> Mapping[str, Callable[[], Awaitable[None]]]:
         """Background tasks, by name; they run from after `start` until before `close`."""
 
-    def attach(self, decider: Decider) -> None:
-        """Say who decides for the workers, before `start`."""
-
     def open(self) -> None:
         """This process has begun all purges that it missed: take requests."""
 

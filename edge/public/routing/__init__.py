@@ -1,1 +1,1 @@
-"""The subject "routing" of `edge.public`."""
+"""Answers viewers with what `edge.decide.routing` has decided: by redirects, content steering, or other CDNs."""

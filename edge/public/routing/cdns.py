@@ -128,11 +128,6 @@ class CdnRedirects:
         query = _query_for(cdn, self._protection().table, query)
         return CdnAnswer(cdn.name, self._url(cdn, path, query, allowed_until[cdn.name]), REASONS[need])
 
-    @property
-    def have_share(self) -> bool:
-        """Whether one of them gets a fixed share of the viewers. Then equal requests may get different answers."""
-        return any(state.cdn.role == "share" for state in self.selector.states)
-
     def fallbacks(self, shard: str, path: str = "") -> tuple[Pathway, ...]:
         """The CDNs that players of a shard may use when their nodes fail; with a raw path, those that may have it."""
         if not self.selector.states:

@@ -29,7 +29,7 @@ from edge.playlists.parse import Format
 from edge.playlists.steered_hls import DEFAULT_PATHWAY, Pathway, SteeringInfo, clone_base_id
 from edge.public.playlists.session_start import SteeringPlan
 from edge.public.routing.cdns import CdnRedirects
-from edge.public.routing.redirects import place_in_query
+from edge.public.routing.route_query import place_in_query
 from edge.public.routing.shards import QUERY, STORED_S, Shards, is_reload, shard_number
 from edge.public.routing.steering_reports import PATHWAY_PREFIX, RerouteReports
 from edge.public.viewers.geo import Locator

@@ -5,6 +5,7 @@ import time
 from collections.abc import Callable, Iterable
 
 from edge.config import Config
+from edge.decide.orders.event_capacity import expected_viewers
 from edge.decide.orders.schedule import ScheduledEvent
 from edge.decide.routing.zone_choice import ZoneChoice, sum_zones
 from edge.state.view import VIEW_AGE_S, ClusterView
@@ -45,6 +46,6 @@ class CurrentZones:
         view = self.view()
         self._refreshed_at = time.monotonic()
         self.max_age_s = _VIEW_AGES * view.max_age_s
-        if zones := sum_zones(view, self._full_load, self._near_events()):
+        if zones := sum_zones(view, self._full_load, expected_viewers(self._near_events(), view)):
             self._choice = ZoneChoice(zones)
         return self._choice

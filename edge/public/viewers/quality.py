@@ -11,8 +11,9 @@ from typing import Any
 from msgspec.structs import replace
 
 from edge.config import QualityConfig
+from edge.decide.overload.caps import Caps
 from edge.decide.routing.reroutes import Reroutes, moved_places
-from edge.decide.viewers.quality import BitrateCaps, CapPolicy, PlaceStats
+from edge.decide.viewers.quality import CapAgreement, CapPolicy, PlaceStats
 from edge.gossip import GossipNode
 from edge.http.cmcd import FIELDS, Cmcd, parse
 from edge.http.request import Request
@@ -68,6 +69,7 @@ class QualityMonitor:
         node: GossipNode,
         locator: Locator,
         own_place: ZoneIsp,
+        caps: Caps,  # gets those that the nodes agree on
         on_event: Callable[[GossipEvent], None],  # called for each change of a cap
         reroutes: Reroutes,
         share: Callable[[], float] = lambda: 1.0,  # see `Viewers.share`
@@ -77,6 +79,7 @@ class QualityMonitor:
         self._node = node
         self._locator = locator
         self._own_place = own_place
+        self._caps = caps
         self._on_event = on_event
         self._config = config
         policy = CapPolicy(
@@ -85,12 +88,10 @@ class QualityMonitor:
             stalls_low=config.stalls_low,
             hold_s=config.hold_s,
         )
-        self.caps = BitrateCaps(policy)
+        self.agreement = CapAgreement(policy)
         self.meter = QualityMeter(config.sessions_min)
         self.limiter = ReportLimiter()
         self._sampler = Sampler(SAMPLES_PER_S)
-        self.zone_kbps: int | None = None  # the cap for this node's zone
-        self.has_caps = False  # whether any place has one
         self.changes = 0  # of caps
 
     def place(self, request: Request) -> ZoneIsp:
@@ -123,27 +124,28 @@ class QualityMonitor:
         """Send this node's measurements and proposed caps to the cluster, and apply the caps that nodes agree on."""
         if not self._config.enabled:
             return
-        caps = self.caps
+        agreement = self.agreement
         elsewhere = round(1000 * (1 - self._share()))
         own = tuple(replace(place, elsewhere=elsewhere) for place in self.meter.summary(now))
-        self._node.set_quality(caps.propose(own, self._node.view(), now, moved_places(self._reroutes)), now)
-        for place, kbps, reason in caps.apply_agreed(self._node.view(), now):
+        self._node.set_quality(
+            agreement.propose(own, self._node.view(), now, moved_places(self._reroutes)), now
+        )
+        for place, kbps, reason in agreement.apply_agreed(self._node.view(), now):
             self.changes += 1
             where = f"zone {place[0] or '-'}" + (f", isp {place[1]}" if place[1] else "")
             change = "bitrate cap removed" if kbps is None else f"bitrate capped at {kbps} kbit/s"
             text = f"{where}: {change}: {reason}"
             self._on_event(GossipEvent("quality", self._node.member.name, text, now))
-        self.zone_kbps = caps.cap(self._own_place[0], "")
-        self.has_caps = any(cap.kbps for cap in caps.agreed.values())
+        self._caps.set_for_places({place: cap.kbps for place, cap in agreement.agreed.items()})
 
     def status(self) -> dict[str, Any]:
         """Quality and caps of all places."""
-        places = [self._place_status(place, seen) for place, seen in self.caps.stats.items()]
+        places = [self._place_status(place, seen) for place, seen in self.agreement.stats.items()]
         return {"self": self._node.member.name, "places": places, "samples": self.meter.samples}
 
     def _place_status(self, place: ZoneIsp, seen: PlaceStats) -> dict[str, Any]:
-        agreed = self.caps.agreed.get(place)
-        standing = self.caps.proposals.get(place)
+        agreed = self.agreement.agreed.get(place)
+        standing = self.agreement.proposals.get(place)
         return {
             "zone": place[0],
             "isp": place[1],

@@ -1,1 +1,1 @@
-"""The subject "orders" of `edge.state`."""
+"""The tables of orders: durable events, purges and revocations. `edge.decide.orders` explains them."""

@@ -1,1 +1,1 @@
-"""The subject "overload" of `edge.state`."""
+"""What a node counts of its own load: requests, bytes, bitrates and new sessions. See `edge.decide.overload`."""

@@ -5,8 +5,9 @@ import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from itertools import islice
+from typing import NamedTuple
 
-from edge.model import PATH_MAX_BYTES, TOP_SEGMENTS, Demand, HotSegment, Load, TopSegments
+from edge.model import PATH_MAX_BYTES, TOP_SEGMENTS, Demand, HotSegment, TopSegments
 from edge.state.bounded import BoundedDict
 from edge.state.reports import round_to_two_digits
 from edge.state.smoothing import RATE_TAU_S, DecayingSum
@@ -16,7 +17,6 @@ from edge.state.viewers.sent_bytes import SentBytes
 from edge.state.viewers.token_use import TokenUse
 
 SEGMENTS_MAX = 1024
-_LAG_STEPS_MS = (0, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000)
 CLIENTS_MIN = 3  # a URL that fewer clients use may have the token or the session of one viewer
 MIN_RATE = 0.05  # segments with less than one request in 20 s are not reported
 # Time passes so much more slowly for the rates of sessions, which are rarer than requests.
@@ -89,26 +89,12 @@ class HotSegments:
         self._floor = by_rate[self._capacity][1]
 
 
-@dataclass(frozen=True, slots=True)
-class Vitals:
-    """The part of a load report that does not come from counting requests: limits and condition of the process."""
+class Served(NamedTuple):
+    """What a node serves at the moment. Rates are rounded, so that noise causes no gossip."""
 
-    capacity: int  # viewers
-    lag_s: float  # event-loop lag
-    fill_failures: float  # share of recent fills that failed, 0 to 1
-    draining: bool
-    level: int = 0  # of degradation, 0 to 4
-
-
-def health(vitals: Vitals) -> int:
-    """Return the health of the process, 0 to 100.
-
-    It falls from 100 at 50 ms of event-loop lag to 0 at 1 s, and by up to half if fills fail. A draining node has 0.
-    """
-    if vitals.draining:
-        return 0
-    lag = min(1.0, max(0.0, (vitals.lag_s - 0.05) / 0.95))
-    return round(100 * (1 - lag) * (1 - 0.5 * vitals.fill_failures))
+    viewers: int
+    kbps: int
+    rps: int
 
 
 @dataclass(slots=True)
@@ -123,9 +109,13 @@ class Batch:
 
 
 class Traffic:
-    """Counts the requests of the public port, and creates load reports and the list of top segments."""
+    """Counts the requests of the public port, for the load report and the list of top segments.
 
-    def __init__(self) -> None:
+    Args:
+        is_rewind: whether a segment is an earlier one of a live stream.
+    """
+
+    def __init__(self, is_rewind: Callable[[str], bool] = lambda _: False) -> None:
         self.viewers = Viewers()
         self._guests = Viewers()  # get only their playlists here, and count where they get their media
         self._counted_by: dict[int, int] = {}  # viewers that other processes count, by their numbers
@@ -134,7 +124,7 @@ class Traffic:
         self._segments = HotSegments()
         self._rewinds = HotSegments()
         self._starts = HotSegments(needs_clients=True)
-        self.is_rewind: Callable[[str], bool] = lambda _: False  # see `LiveStreams.is_rewind`
+        self._is_rewind = is_rewind
         self._known_rewinds = BoundedDict[str, bool](SEGMENTS_MAX)  # its answers since the last `demand`
         self.sent = SentBytes()
         self.requests_total = 0
@@ -210,17 +200,10 @@ class Traffic:
         self._bits.add(8 * size_bytes, now)
         self.bytes_total += size_bytes
 
-    def load(self, vitals: Vitals, now: float) -> Load:
-        """Return the load report. Its numbers are rounded, so that noise causes no gossip."""
-        return Load(
-            streams=self.viewer_count(now),
-            kbps=round_to_two_digits(self._bits.rate(now) / 1000),
-            rps=round_to_two_digits(self._requests.rate(now)),
-            capacity=vitals.capacity,
-            health=health(vitals),
-            lag_ms=_round_lag(vitals.lag_s * 1000),
-            level=vitals.level,
-        )
+    def served(self, now: float) -> Served:
+        """Return the figures for the load report."""
+        kbps = round_to_two_digits(self._bits.rate(now) / 1000)
+        return Served(self.viewer_count(now), kbps, round_to_two_digits(self._requests.rate(now)))
 
     def is_watching(self, viewer: str, now: float) -> bool:
         """Whether a viewer is active, as far as this process counts it."""
@@ -259,12 +242,7 @@ class Traffic:
             return
         self._segments.add(segment, now, count, clients)
         if (is_rewind := self._known_rewinds.get(segment)) is None:
-            is_rewind = self.is_rewind(segment)
+            is_rewind = self._is_rewind(segment)
             self._known_rewinds.put(segment, is_rewind)
         if is_rewind:
             self._rewinds.add(segment, now, count, clients)
-
-
-def _round_lag(lag_ms: float) -> int:
-    """Round down to a step of `_LAG_STEPS_MS`."""
-    return max(step for step in _LAG_STEPS_MS if step <= lag_ms)

@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from edge.app import Node
 from edge.config import Source, load
 from edge.decide.orders.schedule import ScheduledEvent
+from edge.decide.orders.table import SCHEDULED_EVENTS
 from edge.http_client import create_client
 from edge.metrics.collector import exposition
 from edge.model import HotSegment, Member, PlaceQuality, first_version
@@ -100,7 +101,7 @@ async def _busy_node(members: int) -> AsyncIterator[Node]:
             event = ScheduledEvent(
                 f"match-{number}", now_ms + 60_000 * number, 1_000_000, 44_000, zones=shares
             )
-            node.events.create_schedule(event.key, event.body, 7200)
+            node.events.create(SCHEDULED_EVENTS, event, 7200)
         yield node
     finally:
         running.cancel()
@@ -150,10 +151,8 @@ def _count_viewers(node: Node, others: list[Member], rng: random.Random) -> None
     for number in range(_VIEWERS):
         node.traffic.record(f"viewer-{number}", f"/live/v240/{number % 200}.m4s", 100_000, now)
         sample = Sample(f"s{number}", 3000, 9000, stalled=False)
-        node.serving.audience.quality.meter.add(
-            f"zone-{number % _ZONES}", _ISPS[number % len(_ISPS)], sample, now
-        )
-    node.serving.audience.quality.update(now)
+        node.serving.quality.meter.add(f"zone-{number % _ZONES}", _ISPS[number % len(_ISPS)], sample, now)
+    node.serving.quality.update(now)
 
 
 def _fill_counters(node: Node, rng: random.Random) -> None:

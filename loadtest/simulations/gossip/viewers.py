@@ -7,8 +7,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from edge.config import GossipConfig
-from edge.decide.routing.policy import RoutingPolicy
-from edge.decide.routing.query import RouteQuery
+from edge.decide.routing.query import RouteQuery, RoutingPolicy
 from edge.decide.routing.router import Router
 from edge.gossip.trust.peer_monitor import VISITS
 from edge.model import Load, Status

@@ -6,9 +6,10 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from edge.config import AdmissionConfig, MonsoonConfig
-from edge.decide.overload.admission import Priority, load_limit, others_with_capacity
+from edge.decide.overload.admission import Priority, load_limit
 from edge.decide.overload.policy import DegradationPolicy, RequestInfo, policy_for_level, refusal_reason
 from edge.decide.routing.query import RouteQuery
+from edge.decide.routing.router import RoomSearch
 from loadtest.simulations.match.cdn import OverflowCdn
 from loadtest.simulations.match.faults import FaultState
 from loadtest.simulations.match.fleet import Fleet, Floats, Ints
@@ -150,7 +151,7 @@ class Assigner:
         zone, node = at
         view = replace(second.views[zone].whole, self_name=self._fleet.members[node].name)
         pending = self._recent[zone].known_to_one(max(1, len(self._fleet.nodes_in(zone))))
-        others = others_with_capacity(view, pending, self._load_limits[0] * self._room_factor)
+        others = RoomSearch(self._load_limits[0] * self._room_factor).select(view, pending)
         name = self._router(RouterView.of(others), query, pending, batch) if query.new else None
         if name is None:
             return None

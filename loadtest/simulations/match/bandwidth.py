@@ -5,9 +5,9 @@ import math
 import numpy as np
 
 from edge.config import MonsoonConfig
-from edge.decide.overload.bandwidth_cap import CapacityCap, Usage
+from edge.decide.overload.bandwidth_cap import BandwidthCap, LinkUse
 from edge.decide.overload.fair_share import Growth, Offer, fair_kbps
-from edge.decide.overload.judge import REFUSING_DIGITS, SafeLoad
+from edge.decide.overload.judge import REFUSING_DIGITS, Capacity, Limit
 from edge.model import Load
 from loadtest.load.scenario.curve import kbps_per_viewer
 from loadtest.load.scenario.schema import Audience
@@ -36,10 +36,10 @@ class Bandwidth:
     def __init__(self, fleet: Fleet, audience: Audience, share: float) -> None:
         self._fleet = fleet
         self._audience = audience
-        self._limits = [SafeLoad(int(viewers), "streams") for viewers in fleet.capacity]
+        self._limits = [Capacity(int(viewers), Limit.SETTING) for viewers in fleet.capacity]
         wanted_kbps = kbps_per_viewer(audience)
         self._kbps = np.ceil(share * audience.peak * wanted_kbps * fleet.capacity / fleet.capacity.sum())
-        self._caps = [CapacityCap(MonsoonConfig(), int(kbps)) for kbps in self._kbps]
+        self._caps = [BandwidthCap(MonsoonConfig(), int(kbps)) for kbps in self._kbps]
         rates = [math.ceil(rung.kbps) for rung in audience.rung]
         for cap in self._caps:
             cap.set_renditions(min(rates), max(rates))
@@ -72,9 +72,9 @@ class Bandwidth:
     def _update_node(self, node: int, viewers: int, kbps: int, growth: float) -> Load:
         cap = self._caps[node]
         limit = self._limits[node]
-        cap.update(Usage(viewers, kbps, limit.capacity, growth), self._now)
-        capacity = limit.within_bandwidth(cap.viewers).capacity
-        capacity_max = limit.within_bandwidth(cap.viewers_max, REFUSING_DIGITS).capacity
+        cap.update(LinkUse(viewers, kbps, limit.viewers, growth), self._now)
+        capacity = limit.within_bandwidth(cap.viewers).viewers
+        capacity_max = limit.within_bandwidth(cap.viewers_max, REFUSING_DIGITS).viewers
         return Load(
             viewers,
             kbps,

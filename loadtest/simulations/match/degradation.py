@@ -12,7 +12,7 @@ import numpy as np
 from edge.config import MonsoonConfig
 from edge.decide.overload.level import Mode, Monsoon
 from edge.decide.overload.override import Override, create_override
-from edge.decide.overload.signals import LocalSignals, Signals, collect_signals
+from edge.decide.overload.shortages import Signals
 from edge.state.view import ClusterView
 from loadtest.simulations.match.faults import Faults, FaultState
 from loadtest.simulations.match.fleet import Bools, Fleet, Floats, Ints
@@ -99,9 +99,8 @@ class Degradation:
         nodes = np.flatnonzero(observing & (self._fleet.zone == zone)).tolist()
         if not nodes:
             return
-        common = collect_signals(
-            view_of(nodes[0]), LocalSignals(float(self._failing[zone]), 0.0, self._override(at_s, zone))
-        )
+        local = Signals(origin_failures=float(self._failing[zone]), override=self._override(at_s, zone))
+        common = local.with_cluster(view_of(nodes[0]))
         for node in nodes:
             own = replace(common, node_load=float(load[node]), quality=float(answered[node]))
             self._update_node(at_s, node, own, quiet=not trouble[node])

@@ -6,8 +6,7 @@ view, and like each of them it knows only its own part of the viewers that were 
 
 from collections.abc import Callable, Mapping
 
-from edge.decide.routing.policy import RoutingPolicy
-from edge.decide.routing.query import RouteQuery
+from edge.decide.routing.query import RouteQuery, RoutingPolicy
 from edge.decide.routing.table import RoutingTable
 from edge.state.view import ClusterView, NodeView
 from loadtest.simulations.match.views import RouterView

@@ -1,15 +1,12 @@
+from dataclasses import replace
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from decide.views import node, view
-from edge.decide.orders.announced import (
-    DELAY_MAX_S,
-    PrewarmAnnouncement,
-    cluster_clock_offset_s,
-    create_announcement,
-    parse_announcement,
-)
+from edge.decide.orders.schedule import DELAY_MAX_S, Phase, cluster_clock_offset_s, create_announcement
+from edge.decide.orders.table import ANNOUNCEMENTS
 from edge.model import ConfigError, Durable, EventKind
 from edge.state.view import Link
 
@@ -24,8 +21,9 @@ def event(key, body, kind=EventKind.SCHEDULE):
 def test_round_trip_through_a_durable_event(name, zone, at_ms):
     path = "/" + name.lstrip("/")
     announcement = create_announcement(path, zone, at_ms)
-    parsed = parse_announcement(event(announcement.key, announcement.body))
-    assert parsed == PrewarmAnnouncement(path, zone, at_ms, "edge-0")
+    parsed = ANNOUNCEMENTS.read(event(*ANNOUNCEMENTS.write(announcement)))
+    assert parsed == replace(announcement, accepted_by="edge-0")
+    assert (parsed.paths, parsed.only_zone, parsed.at_ms) == ((path,), zone, at_ms)
 
 
 @pytest.mark.parametrize(
@@ -41,7 +39,7 @@ def test_round_trip_through_a_durable_event(name, zone, at_ms):
     ],
 )
 def test_events_that_are_no_valid_announcement_are_ignored(key, body, kind):
-    assert parse_announcement(event(key, body, kind)) is None
+    assert ANNOUNCEMENTS.read(event(key, body, kind)) is None
 
 
 @pytest.mark.parametrize(
@@ -54,9 +52,14 @@ def test_invalid_path_or_zone(path, zone):
 
 def test_announcement_expires_after_its_time_or_when_it_is_withdrawn():
     announcement = create_announcement("/live", "", 1000)
-    assert not announcement.is_expired(1000 + 1000 * DELAY_MAX_S)
-    assert announcement.is_expired(1001 + 1000 * DELAY_MAX_S)
-    assert create_announcement("/live", "", None).is_expired(0)
+    assert announcement.phase(999 + 1000 * DELAY_MAX_S, 0) is Phase.RUNNING
+    assert announcement.phase(1000 + 1000 * DELAY_MAX_S, 0) is Phase.OVER
+    assert create_announcement("/live", "", None).phase(0, 0) is Phase.OVER
+
+
+def test_announcement_has_one_prefetch_round_whatever_the_lead_of_events():
+    announcement = create_announcement("/live", "", 10**6)
+    assert [announcement.prefetch_round(10**6 + ms, 300) for ms in (-60_000, -1, 0, 60_000)] == [-1, -1, 0, 0]
 
 
 def test_the_clusters_clock_is_the_median_of_all():

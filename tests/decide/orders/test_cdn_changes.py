@@ -3,7 +3,8 @@
 import pytest
 
 from edge.config.cdns import CDNS_MAX, Cdn
-from edge.decide.orders.cdn_changes import CdnChange, change_cdns, drained, parse_change
+from edge.decide.orders.cdn_changes import CdnChange, change_cdns, drained
+from edge.decide.orders.table import CDN_CHANGES
 from edge.model import Durable, EventKind
 
 OLD = Cdn(name="old", url="https://old.example.com", purge="http")
@@ -26,8 +27,9 @@ NEW = Cdn(name="new", url="https://new.example.com")
     ],
 )
 def test_changes_of_cdns(change, used):
-    event = Durable(EventKind.OVERRIDE, change.key, 1, "pune", 60, change.body)
-    read = parse_change(event)
+    key, body = CDN_CHANGES.write(change)
+    event = Durable(EventKind.OVERRIDE, key, 1, "pune", 60, body)
+    read = CDN_CHANGES.read(event)
     assert read == change._replace(accepted_by="pune")
     assert change_cdns((OLD,), [read]) == used
 
@@ -39,4 +41,4 @@ def test_there_is_a_limit():
 
 @pytest.mark.parametrize("body", ["", "[]", '{"action":"explode"}', '{"action":"add","settings":1}'])
 def test_invalid_events_are_ignored(body):
-    assert parse_change(Durable(EventKind.OVERRIDE, "cdns/new", 1, "pune", 60, body)) is None
+    assert CDN_CHANGES.read(Durable(EventKind.OVERRIDE, "cdns/new", 1, "pune", 60, body)) is None

@@ -4,7 +4,8 @@ import pytest
 
 from edge.config.origins import OriginServer
 from edge.config.services import Service, ServiceTable
-from edge.decide.orders.origin_changes import ORIGINS_MAX, OriginChange, change_table, parse_change, parse_url
+from edge.decide.orders.origin_changes import ORIGINS_MAX, OriginChange, change_table, parse_url
+from edge.decide.orders.table import ORIGIN_CHANGES
 from edge.model import ConfigError, Durable, EventKind
 
 A, B, C = (OriginServer(f"http://{name}:80") for name in "abc")
@@ -59,8 +60,9 @@ def test_changes_belong_to_a_service():
 @pytest.mark.parametrize("service", ["", "live"])
 def test_change_is_read_from_its_event(service):
     change = OriginChange(service, B._replace(weight=7), "drain")
-    event = Durable(EventKind.OVERRIDE, change.key, 1, "pune", 60, change.body)
-    assert parse_change(event) == change._replace(accepted_by="pune")
+    key, body = ORIGIN_CHANGES.write(change)
+    event = Durable(EventKind.OVERRIDE, key, 1, "pune", 60, body)
+    assert ORIGIN_CHANGES.read(event) == change._replace(accepted_by="pune")
 
 
 @pytest.mark.parametrize(
@@ -75,7 +77,7 @@ def test_change_is_read_from_its_event(service):
     ],
 )
 def test_invalid_events_are_ignored(key, body):
-    assert parse_change(Durable(EventKind.OVERRIDE, key, 1, "pune", 60, body)) is None
+    assert ORIGIN_CHANGES.read(Durable(EventKind.OVERRIDE, key, 1, "pune", 60, body)) is None
 
 
 @pytest.mark.parametrize("url", ["b:80", "http://b:80/path", "http://u:secret@b", "http://b;weight=2", ""])

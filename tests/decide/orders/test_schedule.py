@@ -4,7 +4,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edge.decide.orders.schedule import PATHS_MAX, Phase, ScheduledEvent, parse_event, validate_event
+from edge.decide.orders.schedule import PATHS_MAX, Phase, ScheduledEvent, validate_event
+from edge.decide.orders.table import SCHEDULED_EVENTS
 from edge.model import ConfigError, Durable, EventKind
 
 FINAL = ScheduledEvent(
@@ -25,11 +26,13 @@ def durable(key, body):
 )
 def test_round_trip_through_a_durable_event(name, at_ms, peak, zones):
     event = validate_event(ScheduledEvent(name, at_ms, peak, peak // 20, 60, ("/a.m3u8",), zones))
-    assert parse_event(durable(event.key, event.body)) == replace(event, accepted_by="edge-0")
+    assert SCHEDULED_EVENTS.read(durable(*SCHEDULED_EVENTS.write(event))) == replace(
+        event, accepted_by="edge-0"
+    )
 
 
 def test_unknown_fields_of_a_later_version_are_ignored():
-    event = parse_event(durable("event:final", '{"at_ms":1,"peak":2,"colour":"blue"}'))
+    event = SCHEDULED_EVENTS.read(durable("event:final", '{"at_ms":1,"peak":2,"colour":"blue"}'))
     assert event == ScheduledEvent("final", 1, 2, accepted_by="edge-0")
 
 
@@ -47,7 +50,7 @@ def test_unknown_fields_of_a_later_version_are_ignored():
     ],
 )
 def test_durable_events_that_hold_no_valid_scheduled_event_are_ignored(key, body):
-    assert parse_event(durable(key, body)) is None
+    assert SCHEDULED_EVENTS.read(durable(key, body)) is None
 
 
 @pytest.mark.parametrize(
@@ -60,7 +63,6 @@ def test_durable_events_that_hold_no_valid_scheduled_event_are_ignored(key, body
         ({"paths": ("/a",) * (PATHS_MAX + 1)}, "paths: there are 9 paths"),
         ({"zones": {"mumbai": 1.5}}, "zones: mumbai=1.5 is out of range"),
         ({"zones": {"mumbai": 0.7, "delhi": 0.6}}, "zones: the shares add up to 1.3"),
-        ({"paths": ("/" + 500 * "x",)}, "event: has 6"),
     ],
 )
 def test_invalid_event(changes, message):

@@ -7,16 +7,17 @@ import heapq
 import random
 
 from decide.views import node, view
+from edge.config import AdmissionConfig
 from edge.decide.overload.admission import (
     Priority,
-    Session,
-    admits,
+    has_room,
     load_limit,
-    node_has_capacity,
-    others_with_capacity,
+    node_has_room,
     retry_after_s,
 )
 from edge.decide.routing.query import RouteQuery
+from edge.decide.routing.router import RoomSearch, Router
+from edge.decide.routing.sessions import Here, Session, ThisNode, Way, where_to_begin
 from edge.decide.routing.table import route
 
 RETRY_S = 10
@@ -60,20 +61,20 @@ class Sessions:
         for number in range(count):
             query = RouteQuery(f"/final/main.m3u8?{number % 16}")
             answer = route(self._view, query, pending)
-            if answer is None or not node_has_capacity(
+            if answer is None or not node_has_room(
                 self._view.node(answer.node), pending.get(answer.node, 0), LIMIT
             ):
                 self._reject(now)
                 continue
             pending[answer.node] = pending.get(answer.node, 0) + 1
             if not self._accepted_by(int(answer.node)):
-                others = others_with_capacity(view(*self._view.nodes, me=answer.node), pending, LIMIT)
+                others = RoomSearch(LIMIT).select(view(*self._view.nodes, me=answer.node), pending)
                 redirect = route(others, query, pending)
                 if redirect is None or not self._accepted_by(int(redirect.node)):
                     self._reject(now)
 
     def _accepted_by(self, index):
-        accepted = admits(Session(watching=False), self.viewers[index], self.capacity, LIMIT)
+        accepted = has_room(self.viewers[index], self.capacity, LIMIT)
         self.viewers[index] += accepted
         return accepted
 
@@ -82,10 +83,11 @@ class Sessions:
         heapq.heappush(self._retries, now + retry_after_s(RETRY_S, self._rng))
 
     def _continue_sessions(self):
-        session, limit = Session(watching=True, priority=Priority.VOD), load_limit(Priority.VOD, 1.0, level=4)
-        self.interrupted += sum(
-            viewers for viewers in self.viewers if not admits(session, viewers, self.capacity, limit)
-        )
+        session = Session(Way.DIRECT, RouteQuery("/film/main.m3u8"), is_new=False, priority=Priority.VOD)
+        router = Router(lambda: self._view)
+        for index, viewers in enumerate(self.viewers):
+            this = ThisNode(AdmissionConfig(), self._view.node(str(index)).load.value, viewers, level=4)
+            self.interrupted += 0 if isinstance(where_to_begin(session, this, router, 0), Here) else viewers
 
     def _current_view(self):
         nodes = (

@@ -5,7 +5,7 @@ from itertools import pairwise
 import pytest
 
 from edge.config import MonsoonConfig
-from edge.decide.overload.bandwidth_cap import CapacityCap, Usage
+from edge.decide.overload.bandwidth_cap import BandwidthCap, LinkUse
 
 LADDER = (300, 700, 1500, 3000, 6000)
 
@@ -14,7 +14,7 @@ class Node:
     """A node whose viewers play the highest rendition that their screens and the cap allow."""
 
     def __init__(self, bandwidth_kbps, capacity=1000, ladder=LADDER, link_kbps=1e12, **config):
-        self.cap = CapacityCap(MonsoonConfig(**config), bandwidth_kbps)
+        self.cap = BandwidthCap(MonsoonConfig(**config), bandwidth_kbps)
         self.link_kbps = link_kbps
         self.capacity, self.ladder, self.now, self.kbps = capacity, ladder, 0.0, 0
 
@@ -25,7 +25,7 @@ class Node:
             top = max([one for one in self.ladder if one <= (self.cap.kbps or 1e9)], default=self.ladder[0])
             self.kbps = min(self.link_kbps, sum(min(one, top) for one in screens))
             self.now += 0.5
-            self.cap.update(Usage(len(screens), self.kbps, self.capacity, **usage), self.now)
+            self.cap.update(LinkUse(len(screens), self.kbps, self.capacity, **usage), self.now)
             played.append(min(top, max(screens, default=0)))
         return played
 

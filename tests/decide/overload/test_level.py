@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from edge.config import MonsoonConfig
 from edge.decide.overload.level import RISE_DELAY_S, Mode, Monsoon, State
 from edge.decide.overload.override import Override
-from edge.decide.overload.signals import Side, Signals
+from edge.decide.overload.shortages import Side, Signals
 
 CONFIG = MonsoonConfig()
 HEALTHY = Signals()

@@ -2,13 +2,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edge.decide.overload.override import (
-    LEVEL_MAX,
-    Override,
-    active_override,
-    create_override,
-    parse_override,
-)
+from edge.decide.orders.table import OVERRIDES
+from edge.decide.overload.override import LEVEL_MAX, Override, active_override, create_override
 from edge.model import ConfigError, Durable, EventKind
 
 NOW = 1_800_000_000_000
@@ -21,9 +16,9 @@ def event(key, body, kind=EventKind.OVERRIDE):
 
 def test_key_and_body():
     override = create_override("zone", "pune", 3, LATER)
-    assert (override.key, override.body) == ("monsoon/zone/pune", f'{{"level":3,"until_ms":{LATER}}}')
+    assert OVERRIDES.write(override) == ("monsoon/zone/pune", f'{{"level":3,"until_ms":{LATER}}}')
     assert override.target == "zone pune"
-    assert create_override("cluster", "", 2, LATER).key == "monsoon/cluster"
+    assert OVERRIDES.key_of(create_override("cluster", "", 2, LATER)) == "monsoon/cluster"
 
 
 @given(
@@ -34,7 +29,7 @@ def test_key_and_body():
 )
 def test_round_trip_through_a_durable_event(scope, name, level, until_ms):
     override = create_override(scope, name, level, until_ms)
-    parsed = parse_override(event(override.key, override.body))
+    parsed = OVERRIDES.read(event(*OVERRIDES.write(override)))
     assert parsed == Override(scope, name, level, until_ms, "delhi")
 
 
@@ -52,7 +47,7 @@ def test_round_trip_through_a_durable_event(scope, name, level, until_ms):
     ],
 )
 def test_events_that_are_no_valid_override_are_ignored(key, body, kind):
-    assert parse_override(event(key, body, kind)) is None
+    assert OVERRIDES.read(event(key, body, kind)) is None
 
 
 @pytest.mark.parametrize(

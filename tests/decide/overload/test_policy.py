@@ -7,12 +7,12 @@ from hypothesis import strategies as st
 from edge.config import MonsoonConfig
 from edge.decide.overload.policy import (
     REFUSALS,
-    RESTRICTED_LOAD_MAX,
     DegradationPolicy,
     RequestInfo,
     policy_for_level,
     refusal_reason,
 )
+from edge.decide.overload.thresholds import RESTRICTED_LOAD
 
 POLICIES = [policy_for_level(level, MonsoonConfig(ladder_kbps=800, stale_s=900)) for level in range(5)]
 
@@ -31,7 +31,7 @@ def test_each_level_adds_to_the_one_below():
         level=3,
         cap_kbps=400,
         shed_recorded=True,
-        session_load_max=RESTRICTED_LOAD_MAX,
+        session_load_max=RESTRICTED_LOAD,
         retry_after_s=5,
     )
     assert [
@@ -57,7 +57,7 @@ LIVE = RequestInfo(playlist=False, live=True, cached=False, watching=True, load=
         (replace(LIVE, live=False, cached=True), "recorded", "recorded"),
         (replace(LIVE, live=False, playlist=True), "recorded", "recorded"),
         (replace(LIVE, playlist=True, watching=False), "", ""),
-        (replace(LIVE, playlist=True, watching=False, load=RESTRICTED_LOAD_MAX), "session", "session"),
+        (replace(LIVE, playlist=True, watching=False, load=RESTRICTED_LOAD), "session", "session"),
         (replace(LIVE, playlist=True, watching=False, load=2.0, admitted=True), "", ""),
         (replace(LIVE, watching=False, load=2.0), "", "uncached"),
         (replace(LIVE, playlist=True, load=2.0), "", ""),

@@ -4,8 +4,8 @@ from typing import NamedTuple
 
 import pytest
 
-from edge.decide.overload.judge import Strain
-from edge.state.overload.session_queue import WAIT_MAX_S, Arrivals, SessionQueue, SessionRate
+from edge.decide.overload.judge import SessionRate, Strain
+from edge.state.overload.session_queue import WAIT_MAX_S, Arrivals, SessionQueue
 
 
 class Second(NamedTuple):

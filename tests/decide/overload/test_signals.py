@@ -1,14 +1,15 @@
 import pytest
 
 from decide.views import node, view
-from edge.decide.overload.signals import LocalSignals, Side, Signals, collect_signals, zone_levels
+from edge.decide.overload.level import zone_levels
+from edge.decide.overload.shortages import Side, Signals
 from edge.model import Status
 from edge.state.view import Partition
 
 
 def test_a_healthy_cluster_and_an_empty_view_give_the_default_signals():
-    assert collect_signals(view(node("a"), node("b", zone="east")), LocalSignals()) == Signals()
-    assert collect_signals(view(), LocalSignals()) == Signals()
+    assert Signals().with_cluster(view(node("a"), node("b", zone="east"))) == Signals()
+    assert Signals().with_cluster(view()) == Signals()
 
 
 def test_load_of_the_node_and_its_zone():
@@ -19,14 +20,16 @@ def test_load_of_the_node_and_its_zone():
         node("without-viewers", 70, capacity=0, zone="west"),
         node("elsewhere", 100, capacity=100, zone="east"),
     )
-    signals = collect_signals(cluster, LocalSignals())
+    signals = Signals().with_cluster(cluster)
     assert (signals.node_load, signals.zone_load) == (0.9, 0.6)
 
 
 @pytest.mark.parametrize(("majority", "side"), [(True, Side.MAJORITY), (False, Side.MINORITY)])
 def test_partition_and_local_signals(majority, side):
     partition = Partition("a-1", 0.0, ("a",), ("b", "c", "d"), (("east", 3),), True, majority)
-    signals = collect_signals(view(node("a"), partition=partition), LocalSignals(0.5, 0.2, probe_success=0.7))
+    signals = Signals(origin_failures=0.5, lag_s=0.2, quality=0.7).with_cluster(
+        view(node("a"), partition=partition)
+    )
     assert signals == Signals(side=side, lost_share=0.75, quality=0.7, origin_failures=0.5, lag_s=0.2)
 
 

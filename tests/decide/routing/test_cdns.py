@@ -85,14 +85,14 @@ def test_a_changed_cdn_keeps_its_viewers():
     assert selector.states[1].cdn.max_mbps == 3
 
 
-def test_viewers_return_to_nodes_only_when_there_is_clearly_room():
+def test_each_load_limit_overflows_until_a_node_has_room_at_it():
     selector = CdnSelector([cdn()])
-    assert selector.room_limit(1.0) == 1.0
+    assert selector.overflowing == set()
     selector.on_room(1.0, found=False)
-    assert selector.room_limit(1.0) == pytest.approx(0.98)
-    assert selector.room_limit(0.9) == 0.9  # of recordings, which are refused earlier
+    selector.on_room(0.9, found=True)  # of recordings, which are refused earlier
+    assert selector.overflowing == {1.0}
     selector.on_room(1.0, found=True)
-    assert selector.room_limit(1.0) == 1.0
+    assert selector.overflowing == set()
 
 
 def test_members_that_cannot_be_reached_keep_their_part_of_the_bound():

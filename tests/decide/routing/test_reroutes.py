@@ -7,8 +7,9 @@ from msgspec.structs import replace
 
 from decide.routing.path_model import AIRTEL, JIO, PUNE, World
 from decide.views import node, view
+from edge.decide.orders.table import REROUTES
 from edge.decide.routing.reroute_planner import Situation, ZoneLoad, next_step, other_zones, zone_loads
-from edge.decide.routing.reroutes import Phase, Reroute, Target, moved_places, parse_reroute
+from edge.decide.routing.reroutes import Phase, Reroute, Target, moved_places
 from edge.decide.routing.shards import Shard
 from edge.decide.viewers.path_quality import NetworkPath, PathStats, path_reports
 from edge.model import PATHS_TOLD, ZONE_URL_TAG, Status
@@ -262,8 +263,14 @@ def test_the_stored_form_opens_and_others_are_ignored():
     body = (
         '[["mumbai","jio"],"mumbai",16,0,0,80,"moved",[["pune",[8,9,10,11,12,13,14,15],true,2400,300]],0,0]'
     )
-    assert (HALF_MOVED.key, HALF_MOVED.body, parse_reroute(body)) == ("reroute/mumbai/jio", body, HALF_MOVED)
-    assert [parse_reroute(text) for text in ("", "{}", body.replace(",16,", ",0,"))] == [None] * 3
+    assert (*REROUTES.write(HALF_MOVED), REROUTES.parse("reroute/mumbai/jio", body)) == (
+        "reroute/mumbai/jio",
+        body,
+        HALF_MOVED,
+    )
+    assert [
+        REROUTES.parse("reroute/mumbai/jio", text) for text in ("", "{}", body.replace(",16,", ",0,"))
+    ] == [None] * 3
 
 
 def test_a_suspect_target_keeps_its_viewers():

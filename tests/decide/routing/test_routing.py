@@ -5,8 +5,7 @@ import pytest
 
 from decide.views import node, view
 from edge.decide.routing.explain import explain
-from edge.decide.routing.policy import RoutingPolicy
-from edge.decide.routing.query import RouteQuery
+from edge.decide.routing.query import RouteQuery, RoutingPolicy
 from edge.decide.routing.router import EXPIRES_S, REPORT_DELAY_S, PendingViewers
 from edge.decide.routing.table import RoutingTable, route
 from edge.decide.routing.tiers import SLICE_MIN

@@ -9,8 +9,7 @@ from hypothesis import strategies as st
 
 from decide.views import node, view
 from edge.decide.routing.explain import explain
-from edge.decide.routing.policy import IDLE_LOAD, RoutingPolicy
-from edge.decide.routing.query import RouteQuery
+from edge.decide.routing.query import IDLE_LOAD, RouteQuery, RoutingPolicy
 from edge.decide.routing.router import Router
 from edge.decide.routing.table import RoutingTable, route
 from edge.model import Status

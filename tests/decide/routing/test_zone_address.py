@@ -4,8 +4,8 @@ import pytest
 
 from decide import views
 from decide.views import view
-from edge.decide.overload.admission import others_with_capacity
 from edge.decide.routing.query import RouteQuery
+from edge.decide.routing.router import RoomSearch
 from edge.decide.routing.shards import Shard
 from edge.decide.routing.steering import SteeringPolicy, SteeringTable
 from edge.decide.routing.table import route
@@ -37,7 +37,7 @@ def test_viewers_are_sent_to_the_zone_address():
 
 def test_full_node_sends_nobody_to_its_own_address():
     cluster = view(node("pune-0", 1000), node("pune-1"), node("delhi-0"))
-    assert [one.name for one in others_with_capacity(cluster, {}, 1.0).nodes] == ["delhi-0"]
+    assert [one.name for one in RoomSearch(1.0).select(cluster, {}).nodes] == ["delhi-0"]
 
 
 @pytest.mark.parametrize(

@@ -8,6 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from decide.views import view, zone_node
+from edge.decide.orders.event_capacity import expected_viewers
 from edge.decide.orders.schedule import ScheduledEvent
 from edge.decide.routing.zone_choice import ZoneChoice, sum_zones
 from edge.model import Status
@@ -20,7 +21,8 @@ CLIENTS = [bytes((10, number >> 8, number & 255)) for number in range(2000)]
 
 def choice(*nodes, events=(), me=None, **viewers):
     nodes += tuple(zone_node(f"{zone}-9", count) for zone, count in viewers.items())
-    return ZoneChoice(sum_zones(view(*nodes, me=me), 1.0, events))
+    cluster = view(*nodes, me=me)
+    return ZoneChoice(sum_zones(cluster, 1.0, expected_viewers(events, cluster)))
 
 
 def shares(zones, place=PUNE):

@@ -5,11 +5,10 @@ from dataclasses import replace
 import pytest
 
 from decide.views import node, view
-from edge.decide.overload.caps import Limit, capped_viewers
 from edge.decide.viewers.health import by_place, cluster_health
-from edge.decide.viewers.quality import FRESH_S, Cap
+from edge.decide.viewers.quality import FRESH_S
 from edge.decide.viewers.vanished import VANISHED_FOR_S, VanishedViewers
-from edge.model import PLACES_TOLD, CappedViewers, PlaceHealth, Status, ViewerHealth
+from edge.model import PLACES_TOLD, PlaceHealth, Status, ViewerHealth
 from edge.state.reports import Report
 from edge.state.viewers.session_health import State
 
@@ -105,15 +104,3 @@ def test_viewers_of_a_node_that_was_lost_before_a_partition_stay_in_trouble():
     sums = cluster_health(view(*nodes), {"far": 60, "lost": 90}, 0, cut_off={"far"})
     side = sums.other_side
     assert (sums.total.troubled, side.nodes, side.viewers, side.missing) == (90, {"goa": 1}, 70, 60)
-
-
-def test_each_viewer_counts_for_their_lowest_cap():
-    viewers = {("goa", "jio"): 50, ("goa", "vi"): 10, ("goa", "airtel"): 40}
-    of_places = {("goa", ""): Cap(300, 1, 1), ("goa", "airtel"): Cap(None, 1, 1)}
-    of_node, of_stream = Limit(1500, "bandwidth", ("pune", "")), Limit(899, "link", ("pune", ""))
-    assert capped_viewers(viewers, {}, [], []) == ()
-    assert capped_viewers(viewers, of_places, [of_node], [(of_stream, 0.25)]) == (
-        CappedViewers("goa", "", "quality", 300, 60),
-        CappedViewers("pune", "", "bandwidth", 1500, 30),
-        CappedViewers("pune", "", "link", 899, 10),
-    )

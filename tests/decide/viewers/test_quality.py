@@ -8,13 +8,12 @@ from decide.views import node, view
 from edge.decide.viewers.quality import (
     NO_CAP,
     SETTLE_S,
-    BitrateCaps,
-    Cap,
+    AgreedCap,
+    CapAgreement,
     CapPolicy,
     CapProposal,
     PlaceStats,
     agreed_caps,
-    find_cap,
     place_stats,
     propose,
 )
@@ -115,10 +114,10 @@ def test_moderate_stalls_restart_the_hold():
 @pytest.mark.parametrize(
     ("proposals", "cap"),
     [
-        ([1500], Cap(1500, 1, 1)),
-        ([1500, 0], Cap(None, 2, 2)),
-        ([1500, 700, 0], Cap(1500, 2, 3)),
-        ([0, 0, 300], Cap(None, 3, 3)),
+        ([1500], AgreedCap(1500, 1, 1)),
+        ([1500, 0], AgreedCap(None, 2, 2)),
+        ([1500, 700, 0], AgreedCap(1500, 2, 3)),
+        ([0, 0, 300], AgreedCap(None, 3, 3)),
     ],
 )
 def test_cap_is_what_more_than_half_of_the_nodes_propose(proposals, cap):
@@ -126,20 +125,14 @@ def test_cap_is_what_more_than_half_of_the_nodes_propose(proposals, cap):
     assert agreed_caps(cluster(*reports), 1.0) == {("mumbai", ""): cap}
 
 
-def test_cap_of_the_provider_overrides_that_of_the_zone():
-    caps = agreed_caps(cluster((place(cap_kbps=1500), place("bsnl", cap_kbps=700), place("jio"))), 1.0)
-    assert [find_cap(caps, "mumbai", isp) for isp in ("bsnl", "jio", "airtel", "")] == [700, None, 1500, 1500]
-    assert find_cap(caps, "pune", "bsnl") is None
-
-
 def test_a_place_whose_viewers_are_rerouted_gets_no_cap():
-    caps, own = BitrateCaps(POLICY), (place(stalls=100),)
+    caps, own = CapAgreement(POLICY), (place(stalls=100),)
     assert caps.propose(own, cluster(own), 1.0)[0].cap_kbps == 1500
     assert caps.propose(own, cluster(own), 2.0, {("mumbai", "")})[0].cap_kbps == NO_CAP
 
 
 def test_removed_cap_is_not_explained_with_the_reason_for_the_cap():
-    caps, own = BitrateCaps(POLICY), (place(stalls=100),)
+    caps, own = CapAgreement(POLICY), (place(stalls=100),)
     proposed = caps.propose(own, cluster(own), 1.0)
     for reports, reason in (
         ((proposed, own), "agreed by other nodes"),

@@ -7,7 +7,7 @@ from statistics import mean
 import pytest
 
 from edge.decide.viewers.health import by_place
-from edge.decide.viewers.quality import BitrateCaps, CapPolicy
+from edge.decide.viewers.quality import CapAgreement, CapPolicy
 from edge.model import ViewerHealth
 from edge.state.viewers.quality import QualityMeter, Sample
 from edge.state.viewers.session_health import SessionHealth
@@ -50,7 +50,7 @@ class Node:
     def __init__(self, host, world, kbps, rng):
         self.host, self.world = host, world
         self.in_zone = host.place.city == ZONE
-        self.caps = BitrateCaps(POLICY)
+        self.caps = CapAgreement(POLICY)
         self.meter = QualityMeter(5)
         self.players = [Player(f"{host.name}-{number}", kbps, rng) for number in range(30)]
         self.sessions = {player.session_id: SessionHealth((host.place.city, "")) for player in self.players}
@@ -82,7 +82,8 @@ class Node:
 
     @property
     def cap(self):
-        return self.caps.cap(ZONE, "")
+        agreed = self.caps.agreed.get((ZONE, ""))
+        return agreed and agreed.kbps
 
 
 @pytest.mark.parametrize(("count", "loss"), [(30, 0.0), (30, 0.1), (60, 0.0)])

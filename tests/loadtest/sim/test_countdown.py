@@ -3,8 +3,7 @@
 import random
 from statistics import median
 
-from edge.decide.orders.announced import cluster_clock_offset_s
-from edge.decide.orders.schedule import ScheduledEvent
+from edge.decide.orders.schedule import ScheduledEvent, cluster_clock_offset_s
 from edge.model import EventKind
 from loadtest.simulations.gossip.world import EPOCH_S, World
 

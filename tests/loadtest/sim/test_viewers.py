@@ -1,7 +1,7 @@
 """Small versions of the benchmark rows about routing."""
 
 from edge.decide.routing import tiers
-from edge.decide.routing.policy import RoutingPolicy
+from edge.decide.routing.query import RoutingPolicy
 from loadtest.simulations.gossip.viewers import measure_balance, measure_dead_nodes
 from loadtest.simulations.match.balance import measure_fluid_balance
 

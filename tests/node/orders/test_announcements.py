@@ -4,15 +4,15 @@ import time
 
 import pytest
 
-from admin.parts import durable_events
+from admin.parts import durable_events, schedule
+from edge.decide.orders.table import ANNOUNCEMENTS
 from edge.model import ConfigError, EventKind
-from edge.node.orders.announcements import Announcements
 from gossip.test_node import Bench
 
 
 def announcements(*entries, bench=None):
     bench = bench or Bench()
-    return Announcements(bench.node.view, durable_events(bench), entries, time.time)
+    return schedule(bench, durable_events(bench), entries)
 
 
 @pytest.mark.parametrize(
@@ -45,17 +45,17 @@ def test_invalid_announcement_is_refused(fields, message):
 
 
 def test_number_of_announcements_is_limited(monkeypatch):
-    monkeypatch.setattr("edge.node.orders.announcements.ANNOUNCED_MAX", 3)
+    monkeypatch.setattr("edge.node.orders.schedule.ANNOUNCED_MAX", 3)
     announced = announcements()
     for number in range(5):
         announced.announce({"path": f"/{number}", "at": time.time() + 60})
-    assert (len(announced.to_json()), announced.dropped) == (3, 2)
+    assert (len(announced.announcements()), announced.dropped[ANNOUNCEMENTS]) == (3, 2)
 
 
 def test_unknown_announcement_is_logged_and_acknowledged(caplog):
     bench = Bench()
     events = durable_events(bench)
-    Announcements(bench.node.view, events, (), time.time)
+    schedule(bench, events)
     event = bench.node.create_event(EventKind.SCHEDULE, "prewarm:/live", "{}", 60, 1.0)
     events.process()
     assert bench.node.reached(event) == ["1"]

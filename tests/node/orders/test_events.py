@@ -1,6 +1,9 @@
 """Creating and processing durable events on one node."""
 
+from dataclasses import replace
+
 from admin.parts import durable_events, durable_events_of
+from edge.decide.orders.table import CUSTOM_EVENTS, SCHEDULED_EVENTS
 from edge.model import EventKind
 from gossip.test_node import Bench
 from gossip.test_partition import Zones
@@ -8,8 +11,10 @@ from gossip.test_partition import Zones
 
 def test_subscriber_gets_events_of_its_kind_and_prefix_once():
     events, received = durable_events(), []
-    events.subscribe(EventKind.USER, "match/", lambda event: received.append((event.key, event.body)))
-    events.subscribe(EventKind.SCHEDULE, "", received.append)
+    events.subscribe(
+        replace(CUSTOM_EVENTS, prefix="match/"), lambda event: received.append((event.key, event.body))
+    )
+    events.subscribe(replace(SCHEDULED_EVENTS, prefix=""), received.append)
     events.create_user_event({"key": "match/toss", "body": "heads"})
     events.create_user_event({"key": "other", "body": "x"})
     events.process()
@@ -19,8 +24,8 @@ def test_subscriber_gets_events_of_its_kind_and_prefix_once():
 
 def test_exception_in_a_subscriber_is_logged_and_the_event_acknowledged(caplog):
     events, received = durable_events(), []
-    events.subscribe(EventKind.USER, "", lambda _event: 1 / 0)
-    events.subscribe(EventKind.USER, "", lambda event: received.append(event.key))
+    events.subscribe(CUSTOM_EVENTS, lambda _event: 1 / 0)
+    events.subscribe(CUSTOM_EVENTS, lambda event: received.append(event.key))
     assert events.create_user_event({"key": "toss"})["reached"] == ["1"]
     assert (received, events.failures) == (["toss"], 1)
     assert "ZeroDivisionError" in caplog.text

@@ -8,6 +8,7 @@ from functools import partial
 import pytest
 
 from edge.app import Node
+from edge.decide.orders.table import KEY_COMMANDS, Text
 from edge.gossip import keys as gossip_keys
 from edge.model import EventKind
 from edge.node.orders import keyring as keykeeper
@@ -173,7 +174,7 @@ async def test_key_that_cannot_be_decrypted_yet_is_reported(site):
     order = keyorders.create_install(
         NEWER, KeyRing((NEW,)), pune.config.node.cluster, bytes(keyorders.NONCE_BYTES)
     )
-    pune.events.create_key_command(order)
+    pune.events.create(KEY_COMMANDS, Text(order.name.removeprefix(KEY_COMMANDS.prefix), order.body))
     await until(lambda: f"encrypted with {ID_NEW}, which this node does not have" in delhi._keys.unreadable)
     await site.ask(pune, {"install": text(NEW).strip()})
     await site.settle(OLD, NEW, NEWER)

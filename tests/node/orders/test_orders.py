@@ -82,7 +82,7 @@ async def test_event_far_ahead_is_renewed(running, http):
     await post(http, pune, "/v1/schedule", at=time.time() + 30 * 86_400, **FINAL)
     await post(http, pune, "/v1/schedule", at=time.time() + 3600, **FINAL | {"name": "today"})
     far, near = pune.gossip.durables()
-    pune.far_events.renew(time.time() + 4 * 86_400)
+    pune.events.renew(pune.order_effects, time.time() + 4 * 86_400)
     assert pune.gossip.durables()[0] == near
     assert pune.gossip.durables()[1].at > far.at
     assert [one.name for one in pune.schedule.events] == ["today", "final"]

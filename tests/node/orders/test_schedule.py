@@ -1,12 +1,14 @@
 """Scheduled events on one node."""
 
 import time
+from math import inf
 
 import pytest
 
 from admin.parts import durable_events, schedule_api
 from edge.admin.schedule import ScheduleApi
 from edge.decide.orders.schedule import ScheduledEvent
+from edge.decide.orders.table import SCHEDULED_EVENTS
 from edge.gossip.events import EventRejectedError
 from edge.metrics.operations import schedule_metrics
 from edge.model import ConfigError, EventKind, GossipEvent, Load
@@ -85,6 +87,11 @@ def test_similar_name_is_suggested():
         site.api.remove({"name": "finale"})
 
 
+def test_event_that_is_too_large_for_gossip_is_refused():
+    with pytest.raises(ConfigError, match=r"event: has \d+ bytes of at most"):
+        Site().api.add(final(60, paths=["/" + 500 * "x"]))
+
+
 def test_number_of_events_is_limited(monkeypatch):
     monkeypatch.setattr("edge.node.orders.schedule.SCHEDULED_MAX", 2)
     site = Site()
@@ -93,9 +100,9 @@ def test_number_of_events_is_limited(monkeypatch):
     with pytest.raises((ConfigError, EventRejectedError), match="events"):
         site.api.add(final(60, name="c"))
     made = ScheduledEvent("d", int(1000 * time.time()), 5)
-    site.bench.node.create_event(EventKind.SCHEDULE, made.key, made.body, 60, time.monotonic())
+    site.bench.node.create_event(EventKind.SCHEDULE, *SCHEDULED_EVENTS.write(made), 60, time.monotonic())
     site.events.process()
-    assert (len(site.schedule.events), site.schedule.dropped) == (2, 1)
+    assert (len(site.schedule.events), site.schedule.dropped[SCHEDULED_EVENTS]) == (2, 1)
 
 
 def test_unknown_event_is_logged_and_acknowledged(caplog):
@@ -117,7 +124,7 @@ def test_paths_are_due_once_in_each_prefetch_round():
     assert site.schedule.next_s() == pytest.approx(15, abs=1)
     site.api.add(final(-5))
     assert site.schedule.due() == [PATH]
-    assert site.schedule.next_s() is None
+    assert site.schedule.next_s() == inf
 
 
 def test_change_of_the_peak_does_not_repeat_the_prefetch():

@@ -148,7 +148,7 @@ async def test_stored_bytes_without_a_request_are_limited(running, origin, http)
 
 async def test_announced_playlist_is_fetched_with_its_segments_on_all_nodes(running, origin, http):
     pune, delhi = await pair(running, prewarm__enabled="false")
-    event = pune.prewarm.announcements.announce({"path": MAIN})
+    event = pune.schedule.announce({"path": MAIN})
     assert (event["kind"], event["key"]) == ("schedule", f"prewarm::{MAIN}")
     for node in (pune, delhi):
         await until(partial(holds_all, node, "/live/v240/6.m4s", HOT, "/live/v240/8.m4s"))
@@ -161,7 +161,7 @@ async def test_announced_playlist_is_fetched_with_its_segments_on_all_nodes(runn
 async def test_announcement_for_a_time_and_a_zone(running, origin):
     pune, delhi = await pair(running)
     at = time.time() + 1.0
-    pune.prewarm.announcements.announce({"path": HOT, "at": at, "zone": "delhi"})
+    pune.schedule.announce({"path": HOT, "at": at, "zone": "delhi"})
     await until(lambda: delhi.prewarm.status()["announced"])
     assert not delhi.prewarm.status()["announced"][0]["begun"]
     await origin.arrivals(HOT)
@@ -173,9 +173,9 @@ async def test_announcement_for_a_time_and_a_zone(running, origin):
 
 async def test_withdrawn_path_is_not_fetched(running, origin):
     pune, delhi = await pair(running)
-    pune.prewarm.announcements.announce({"path": HOT, "at": time.time() + 0.8})
+    pune.schedule.announce({"path": HOT, "at": time.time() + 0.8})
     await until(lambda: delhi.prewarm.status()["announced"])
-    pune.prewarm.announcements.announce({"path": HOT, "cancel": True})
+    pune.schedule.announce({"path": HOT, "cancel": True})
     await until(lambda: not delhi.prewarm.status()["announced"])
     await asyncio.sleep(1.0)
     assert origin.counts[HOT] == 0
@@ -184,7 +184,7 @@ async def test_withdrawn_path_is_not_fetched(running, origin):
 async def test_announced_path_waits_while_service_is_degraded(running, origin):
     pune, _ = await pair(running)
     await set_level(pune, 2)
-    pune.prewarm.announcements.announce({"path": HOT, "zone": "pune"})
+    pune.schedule.announce({"path": HOT, "zone": "pune"})
     await until(lambda: pune.prewarm.status()["announced"][0]["begun"])
     await asyncio.sleep(0.3)
     assert origin.counts[HOT] == 0
@@ -263,7 +263,7 @@ def test_formats_of_times(text, seconds):
 
 async def test_only_segments_count_as_stored_without_a_request(running, origin):
     pune = await running.start("pune")
-    pune.prewarm.announcements.announce({"path": MAIN})
+    pune.schedule.announce({"path": MAIN})
     await until(lambda: pune.prewarm.counters.fetched == 5)
     assert pune.prewarm.unused_bytes == 30_000
 
@@ -272,7 +272,7 @@ async def test_no_fetch_starts_after_the_end(running, origin):
     origin.hold(HOT)
     pune = await running.start("pune", prewarm__events=HOT, prewarm__concurrency="1")
     await origin.arrivals(HOT)
-    pune.prewarm.announcements.announce({"path": "/live/v240/9.m4s"})
+    pune.schedule.announce({"path": "/live/v240/9.m4s"})
     await running.stop("pune")
     assert not pune.prewarm._tasks
     assert origin.counts["/live/v240/9.m4s"] == 0

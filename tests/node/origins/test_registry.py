@@ -132,8 +132,8 @@ async def test_best_origin_is_first(origins, running):
 
 
 async def test_running_node_renews_its_changes(origins, running, monkeypatch):
-    monkeypatch.setattr("edge.node.orders.operator_changes._RENEW_EVERY_S", 1)
-    monkeypatch.setattr("edge.node.orders.operator_changes._RENEW_BELOW_S", math.inf)
+    monkeypatch.setattr("edge.node.orders.events._RENEW_EVERY_S", 1)
+    monkeypatch.setattr("edge.node.orders.events._RENEW_BELOW_S", math.inf)
     pune = await running.start("pune")
     await command(pune, "add", origins[1].url)
     [event] = pune.gossip.durables()
@@ -146,9 +146,9 @@ async def test_changes_are_renewed_by_the_first_member(origins, running):
     await until(delhi.gossip.durables)
     [event] = pune.gossip.durables()
     for now, renewed in ((time.time(), False), (time.time() + 4 * 86_400, True)):
-        pune._origin_registry.changes.renew(now)
+        pune.events.renew(pune.order_effects, now)
         assert pune.gossip.durables() == [event]
-        delhi._origin_registry.changes.renew(now)
+        delhi.events.renew(delhi.order_effects, now)
         assert (delhi.gossip.durables() != [event]) == renewed
 
 

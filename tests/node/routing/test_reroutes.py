@@ -12,6 +12,7 @@ from aiohttp import web
 from click.testing import CliRunner
 
 from edge.cli.main import main
+from edge.decide.orders.table import REROUTES
 from edge.decide.routing.reroutes import REROUTE_TTL_S, Phase, Reroute, Target
 from wait import until
 
@@ -81,7 +82,7 @@ class Scene:
         return [reroute.phase for reroute in self.nodes["mumbai"].rerouter.running()]
 
     async def announce(self, reroute):
-        self.nodes["mumbai"].events.create_override(reroute.key, reroute.body, REROUTE_TTL_S)
+        self.nodes["mumbai"].events.create(REROUTES, reroute)
         await until(lambda: all(node.serving.reroutes == {JIO: reroute} for node in self.nodes.values()))
 
     async def _play(self, address, number):
@@ -131,7 +132,7 @@ async def test_viewers_leave_a_bad_path_and_return(scene, zones, cdns, target):
     scene.is_thin = lambda *_: False
     await until(lambda: scene.at(target) == 0, within_s=300)
     assert scene.moves == {f"10.1.0.{number}": 2 for number in range(1, 16)}
-    assert not scene.nodes["mumbai"].serving.audience.quality.changes
+    assert not scene.nodes["mumbai"].serving.quality.changes
 
 
 async def test_a_cdn_for_failover_gets_nobody_while_the_nodes_run(scene):

@@ -2,12 +2,11 @@
 
 import asyncio
 import time
-from dataclasses import replace
 
 import pytest
 from aiohttp import web
 
-from edge.decide.viewers.quality import Cap
+from edge.decide.overload.caps import CapReason
 from edge.public.overload.caps import CMSD
 from edge.public.overload.pacing import paced_kbps
 from nginx.site import nodes_for_viewers
@@ -150,17 +149,16 @@ async def test_other_nodes_are_not_paced(pune, running, seconds):
 
 
 async def test_cap_that_hides_nothing_leaves_the_playlist_whole(pune, http, monkeypatch):
-    audience = pune.serving.audience
-    policy = replace(audience.policy, hides_renditions=False)
-    monkeypatch.setattr(type(audience), "policy", property(lambda _: policy, lambda *_: None), raising=False)
+    monkeypatch.setattr(pune.monsoon, "update", lambda: None)
+    pune.serving.overload.caps.set_for_node(CapReason.OVERRIDE, None)
+    pune.serving.overload.caps.set_for_node(CapReason.BANDWIDTH, 800)
     async with http.get(pune.member.public + MAIN) as answer:
         assert (await answer.read(), answer.headers[CMSD]) == (MULTIVARIANT, '"pune";mb=800')
 
 
 async def test_cap_of_a_provider_reaches_its_viewers(pune, running, seconds):
     agra = await running.start("agra", node__zone="east", node__isp="jio", quality__enabled="false")
-    quality = agra.serving.audience.quality
-    quality.caps.agreed, quality.has_caps = {("east", "jio"): Cap(700, 1, 1)}, True
+    agra.serving.overload.caps.set_for_places({("east", "jio"): 700})
     assert await seconds(agra, MAIN, HIGH, "/live/v720/7.m4s") == 1.8
 
 

@@ -74,7 +74,7 @@ async def test_a_full_node_sends_new_sessions_to_the_cdn_up_to_its_bound(running
     assert (await ask(pune, "d"))[0] == 503
     assert (await ask(pune, "a"))[0] == 200
     # Viewers who are watching already do not mean that there is room.
-    assert pune.cdns.selector.room_limit(1.0) < 1
+    assert pune.cdns.selector.overflowing == {1.0}
 
 
 async def test_route_sends_viewers_to_the_cdn_while_all_nodes_are_full(running, ask, http, tmp_path):
@@ -89,7 +89,7 @@ async def test_route_sends_viewers_to_the_cdn_while_all_nodes_are_full(running, 
     async with http.get(f"{pune.member.public}/v1/route?path={MAIN}&a=1&format=json") as answer:
         found = await answer.json()
     assert (found["node"], found["url"], found["reason"]) == ("backup", url, "no node has capacity")
-    assert pune.serving.sessions.refused["full"] == 0
+    assert pune.serving.routes.refused == 0
 
 
 async def test_failover_gets_viewers_only_if_no_node_takes_them(running, ask, tmp_path):
@@ -114,7 +114,7 @@ async def test_a_degraded_node_sends_new_sessions_to_the_cdn(running, ask, tmp_p
     )
     for number in range(9):
         assert (await ask(pune, f"viewer-{number}"))[0] == 200
-    pune.serving.load_shedder.audience.policy = policy_for_level(3, MonsoonConfig())
+    pune.serving.overload.policy = policy_for_level(3, MonsoonConfig())
     assert await ask(pune, "new") == (302, f"https://cdn.example.com{MAIN}", "backup; no node has capacity")
     assert (await ask(pune, "viewer-1"))[0] == 200
 

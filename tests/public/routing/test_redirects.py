@@ -9,7 +9,7 @@ from yarl import URL
 
 from edge.config import RoutingConfig
 from edge.model import Status
-from edge.public.routing.redirects import MOVED
+from edge.public.routing.route_query import MOVED
 from public.conftest import node_of_zone
 
 

@@ -59,8 +59,8 @@ async def test_rebuffering_at_one_node_caps_the_bitrate_in_the_zone(running, htt
     assert (await fetch(http, second.member.public + MAIN)).body == MULTIVARIANT
     await watch(http, mumbai, said="%2Cbs")
     begun = time.monotonic()
-    await until(lambda: second.serving.audience.quality.caps.cap("mumbai", "jio") == 1500)
-    await until(lambda: pune.serving.audience.quality.caps.cap("mumbai", "") == 1500)
+    await until(lambda: second.serving.overload.caps.kbps_at(("mumbai", "jio")) == 1500)
+    await until(lambda: pune.serving.overload.caps.kbps_at(("mumbai", "")) == 1500)
     assert time.monotonic() - begun < 5
     for node in (mumbai, second):
         answer = await fetch(http, node.member.public + MAIN)
@@ -81,7 +81,7 @@ async def test_one_client_caps_nobody_even_if_no_other_player_reports(running, h
     mumbai = await running.start("mumbai", **PLACE)
     await watch(http, mumbai, said="%2Cbs", address=address)
     await asyncio.sleep(10)
-    assert mumbai.serving.audience.quality.caps.stats["mumbai", ""].sessions == 6
+    assert mumbai.serving.quality.agreement.stats["mumbai", ""].sessions == 6
     answer = await fetch(http, mumbai.member.public + MAIN)
     assert (answer.body, answer.headers.get("CMSD-Dynamic")) == (MULTIVARIANT, None)
 
@@ -99,7 +99,7 @@ async def test_few_stalling_players_cap_nobody(running, http, stalling, reportin
                 headers={"X-Forwarded-For": f"192.0.2.{number}"},
             )
         await asyncio.sleep(2)
-    assert mumbai.serving.audience.quality.caps.stats["mumbai", ""].stalls >= 0.04
+    assert mumbai.serving.quality.agreement.stats["mumbai", ""].stalls >= 0.04
     answer = await fetch(http, mumbai.member.public + MAIN)
     assert (answer.body, answer.headers.get("CMSD-Dynamic")) == (MULTIVARIANT, None)
 
@@ -107,7 +107,7 @@ async def test_few_stalling_players_cap_nobody(running, http, stalling, reportin
 async def test_quality_command_and_metrics(running, http):
     mumbai = await running.start("mumbai", **PLACE)
     await watch(http, mumbai, said="%2Cbs")
-    await until(lambda: mumbai.serving.audience.quality.caps.cap("mumbai", "jio") == 1500)
+    await until(lambda: mumbai.serving.overload.caps.kbps_at(("mumbai", "jio")) == 1500)
     command = ["quality", "--admin", mumbai.member.admin]
     shown = await run_edge(*command)
     assert shown.exit_code == 0, shown.output
@@ -133,9 +133,9 @@ async def test_quality_command_and_metrics(running, http):
 async def test_quality_of_few_players_is_not_shared(running, http):
     mumbai = await running.start("mumbai", **PLACE)
     await watch(http, mumbai, count=4, said="%2Cbs")
-    await until(lambda: mumbai.serving.audience.quality.meter.samples == 4)
-    mumbai.serving.audience.quality.update(time.monotonic())
-    assert mumbai.serving.audience.quality.caps.stats == {}
+    await until(lambda: mumbai.serving.quality.meter.samples == 4)
+    mumbai.serving.quality.update(time.monotonic())
+    assert mumbai.serving.quality.agreement.stats == {}
     own = mumbai.gossip.view().node("mumbai")
     assert own is not None
     assert own.quality is None

@@ -6,11 +6,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edge.model import HotSegment
-from edge.state.overload.traffic import HotSegments, Traffic, Vitals, health
+from edge.state.overload.traffic import HotSegments, Traffic
 from edge.state.smoothing import RATE_TAU_S, DecayingSum
 from edge.state.viewers.active import VIEWER_TTL_S
-
-HEALTHY = Vitals(capacity=100, lag_s=0.0, fill_failures=0.0, draining=False)
 
 
 def test_rate_of_steady_requests():
@@ -105,29 +103,12 @@ def test_hot_segment_stays_in_the_table_while_a_crawler_requests_all_others():
     assert hot.top(2.0)[0].path == "/hot"
 
 
-@pytest.mark.parametrize(
-    ("lag_s", "failures", "draining", "expected"),
-    [
-        (0, 0, False, 100),
-        (0.05, 0, False, 100),
-        (0.525, 0, False, 50),
-        (1, 0, False, 0),
-        (9, 0, False, 0),
-        (0, 1, False, 50),
-        (0.525, 1, False, 25),
-        (0, 0, True, 0),
-    ],
-)
-def test_health_falls_with_lag_and_failing_fills(lag_s, failures, draining, expected):
-    assert health(Vitals(100, lag_s, failures, draining)) == expected
-
-
 def test_load_report():
     node = Traffic()
     for tick in range(200):
         node.record(f"viewer {tick % 7}", "/live/1.m4s", 12_500, tick / 10)
-    load = node.load(Vitals(100, 0.0, 0.0, draining=False, level=3), 20.0)
-    assert (load.streams, load.capacity, load.health, load.level) == (7, 100, 100, 3)
+    load = node.served(20.0)
+    assert load.viewers == 7
     assert load.rps == pytest.approx(10, abs=1)
     assert load.kbps == pytest.approx(1000, rel=0.05)
     assert (node.requests_total, node.bytes_total) == (200, 200 * 12_500)
@@ -147,7 +128,7 @@ def test_small_differences_of_a_high_rate_do_not_change_the_report():
         node = Traffic()
         for _ in range(30_000 + extra):
             node.record("viewer", None, 0, 0.0)
-        reports.add(node.load(HEALTHY, 0.0))
+        reports.add(node.served(0.0))
     assert len(reports) == 1
 
 
