@@ -7,8 +7,8 @@ import pytest
 from aiohttp import web
 
 from cache.fake_origin import SEGMENT, cluster_of, edge_cache
+from edge.cache.upstream.client import CHECK_EVERY_S
 from edge.cache.upstream.fetch import Expected, Fetch, Listing
-from edge.cache.upstream.lost_nodes import CHECK_EVERY_S
 from edge.decide.origins.placement import ORIGIN, FillSource
 from edge.http.services import ServiceIndex
 from edge.wire.peer_auth import HEADER

@@ -7,9 +7,11 @@ streamed to viewers while they arrive.
 
 import asyncio
 import math
+import re
 import zlib
-from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from fnmatch import fnmatchcase
 from functools import partial
 from typing import Any
 from weakref import WeakValueDictionary
@@ -21,10 +23,8 @@ from yarl import URL
 from edge.cache.lifetime import is_playlist
 from edge.cache.settings import PATIENT_S, CacheSettings
 from edge.cache.shared_limit import Claim, SharedLimit
-from edge.cache.upstream.cookies import drop_cookies
 from edge.cache.upstream.dns import CachingResolver, FollowingConnector
 from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamResponse
-from edge.cache.upstream.lost_nodes import CHECK_EVERY_S
 from edge.http.body import LARGE_BYTES, ArrivingBody
 from edge.http.keys import MEDIA, SLICE_BYTES, Kind
 from edge.http.ranges import parse_content_range
@@ -33,9 +33,12 @@ from edge.playlists.parse import format_of
 from edge.wire.peer_auth import HEADER
 
 SMALL_BYTES = 64 * 1024  # arrives in a few packets, so streaming it gains nothing
+CHECK_EVERY_S = 0.5  # whether a silent node is lost
 _MOMENT_S = 0.01
 _PAGE_MAX_BYTES = 512 * 1024
 _FIELD_MAX_BYTES = 70 * 1024  # CDNs accept response headers of 69 KB, which may be one field
+# Some load balancers add this with their cookie. It is about that field only (RFC 9111 §5.2.2.4).
+_ABOUT_COOKIES = re.compile(r'\s*(no-cache|private)="?set-cookie"?\s*(,\s*|$)', re.IGNORECASE)
 
 _Read = Callable[[aiohttp.ClientResponse, ArrivingBody], Coroutine[Any, Any, None]]
 
@@ -137,7 +140,7 @@ class UpstreamClient:
                     response, fetch, release, partial(self._read, fetch, slot, is_lost)
                 )
         received = UpstreamResponse(response.status, CIMultiDict(response.headers), body, delay_s)
-        drop_cookies(received.headers, fetch.key.service.ignore_cookies)
+        _drop_cookies(received.headers, fetch.key.service.ignore_cookies)
         return _as_whole(received, fetch, self.settings.object_max_bytes)
 
     async def _take_slot(self, fetch: Fetch, url: URL, release: ExitStack) -> None:
@@ -345,3 +348,40 @@ async def _disable_retries(
         raise
     except (aiohttp.ClientOSError, aiohttp.ServerDisconnectedError) as error:
         raise aiohttp.ClientPayloadError(str(error)) from error
+
+
+def _drop_cookies(headers: CIMultiDict[str], names: tuple[str, ...]) -> None:
+    """Remove the cookies of `ignore_cookies`, which would make each response personal. A name may end with `*`."""
+    if not names or "Set-Cookie" not in headers:
+        return
+    for line in headers.popall("Set-Cookie"):
+        if not any(fnmatchcase(line.partition("=")[0].strip(), name) for name in names):
+            headers.add("Set-Cookie", line)
+    for line in () if "Set-Cookie" in headers else headers.popall("Cache-Control", ()):
+        if rest := _ABOUT_COOKIES.sub("", line).strip(", "):
+            headers.add("Cache-Control", rest)
+
+
+async def unless_lost(request: Awaitable[UpstreamResponse], is_lost: Callable[[], bool]) -> UpstreamResponse:
+    """The response to a request to a node, unless gossip finds that the node is lost.
+
+    A node that has lost power closes no connection, and waiting for a timeout would use up the players' buffers.
+
+    Raises:
+        UpstreamError: the request fails, or its node is lost first.
+    """
+
+    async def watch() -> None:
+        await asyncio.sleep(CHECK_EVERY_S)
+        while not is_lost():  # noqa: ASYNC110  (workers learn of gossip from snapshots)
+            await asyncio.sleep(CHECK_EVERY_S)
+        timeout.reschedule(0)
+
+    watching = asyncio.create_task(watch())
+    try:
+        async with asyncio.timeout(None) as timeout:
+            return await request
+    except TimeoutError:
+        raise UpstreamError(Failure.TIMEOUT) from None
+    finally:
+        watching.cancel()

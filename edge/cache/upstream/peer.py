@@ -20,7 +20,7 @@ from multidict import CIMultiDict
 from edge.cache.counters import CacheCounters
 from edge.cache.purge import parse_tags
 from edge.cache.purge_log import PurgeLog
-from edge.cache.upstream.client import parse_url
+from edge.cache.upstream.client import parse_url, unless_lost
 from edge.cache.upstream.content import read_content
 from edge.cache.upstream.fetch import (
     Expected,
@@ -31,7 +31,6 @@ from edge.cache.upstream.fetch import (
     UpstreamError,
     UpstreamResponse,
 )
-from edge.cache.upstream.lost_nodes import unless_lost
 from edge.cache.upstream.origin import Origins
 from edge.config.services import Service
 from edge.decide.origins.placement import FillSource

@@ -24,9 +24,8 @@ from edge.state.bounded import BoundedDict
 from edge.state.networks import client_network
 from edge.state.viewers.active import Viewers
 from edge.state.viewers.counts import Selection, ViewerCounts
-from edge.state.viewers.goodput import Goodput
 from edge.state.viewers.refused import Refusal, RefusedViewers
-from edge.state.viewers.session_health import BUFFER_SEGMENTS, Segment, SessionHealth, State
+from edge.state.viewers.session_health import BUFFER_SEGMENTS, Goodput, Segment, SessionHealth, State
 
 SURVEY_EVERY_S = 1.0
 SESSIONS_MAX = 256

@@ -21,8 +21,7 @@ from edge.model import GossipEvent
 from edge.public.viewers.geo import Locator
 from edge.state.networks import client_network
 from edge.state.places import Place, ZoneIsp
-from edge.state.viewers.player_reports import ReportLimiter
-from edge.state.viewers.quality import QualityMeter, Sample
+from edge.state.viewers.quality import QualityMeter, ReportLimiter, Sample
 
 UPDATE_EVERY_S = 1.0
 SAMPLES_PER_S = 200

@@ -2,6 +2,7 @@
 
 import bisect
 import math
+from collections import Counter
 from itertools import accumulate
 from typing import NamedTuple
 
@@ -14,6 +15,8 @@ PLACES_MAX = 64  # places with averages of their own; viewers of further ones on
 SESSIONS_MAX = 256  # counted at one place in `SESSION_S`
 SESSION_S = 15.0  # a session counts for this long after its last request, and at most twice as long
 STALLED_ADDRESSES_MIN = 3
+INTERVAL_S = 2.0  # about one segment: a healthy player reports once in it
+PLAYERS_PER_ADDRESS = 16  # in each interval; of more viewers behind one address, the first ones count
 QUARTILE = 0.25
 # Throughput is counted in bins, each 20% wider than the one before, so that a quantile needs only a fixed table. The
 # first and the last bin (1.1 Gb/s) also count what is beyond.
@@ -161,3 +164,29 @@ class QualityMeter:
 
     def __len__(self) -> int:
         return len(self._places)
+
+
+class ReportLimiter:
+    """Selects the reports that count, so that neither one player nor one address outweighs the others.
+
+    In each `INTERVAL_S`, it accepts one report with a stall and one without from each player.
+    """
+
+    def __init__(self) -> None:
+        self._interval = 0
+        self._reports: dict[tuple[str, bool], None] = {}  # player, and whether it stalled
+        self._per_address = Counter[tuple[str, bool]]()
+        self.ignored = 0
+
+    def accepts(self, player: str, address: str, now: float, *, stalled: bool) -> bool:
+        """Whether a report counts. The caller limits the number of reports in an interval."""
+        if (interval := int(now / INTERVAL_S)) != self._interval:
+            self._interval = interval
+            self._reports.clear()
+            self._per_address.clear()
+        if (player, stalled) in self._reports or self._per_address[address, stalled] >= PLAYERS_PER_ADDRESS:
+            self.ignored += 1
+            return False
+        self._reports[player, stalled] = None
+        self._per_address[address, stalled] += 1
+        return True

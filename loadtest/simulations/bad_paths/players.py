@@ -16,7 +16,7 @@ WEIGHT = 500
 STEP_S = 2
 _STEERED_SHARE = 0.8  # assumption
 _CLIMB_S = 6  # for each rendition; assumption
-_USUAL_TAU_S = 600  # as in `edge.state.viewers.goodput`
+_USUAL_TAU_S = 600  # as in `edge.state.viewers.session_health`
 _SLOW_SHARE = 0.4
 _WINDOW_S = 12
 

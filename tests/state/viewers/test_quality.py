@@ -3,7 +3,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edge.model import PLACES_TOLD
-from edge.state.viewers.quality import PLACES_MAX, SESSIONS_MAX, QualityMeter, Sample
+from edge.state.viewers.quality import (
+    INTERVAL_S,
+    PLACES_MAX,
+    PLAYERS_PER_ADDRESS,
+    SESSIONS_MAX,
+    QualityMeter,
+    ReportLimiter,
+    Sample,
+)
 
 
 def sample(session="a", br=2400, mtp=5000, *, stalled=False):
@@ -113,3 +121,19 @@ def test_stalls_of_one_address_are_not_reported_if_its_session_is_not_counted(me
     for _ in range(16):
         meter.add("mumbai", "", sample(session, stalled=True)._replace(address="10.1.0.1"), 1.0)
     assert meter.summary(1.0)[0].stalls == 0
+
+
+def test_each_player_counts_once_in_an_interval():
+    limiter = ReportLimiter()
+    stalls = [limiter.accepts("a", "10.0.0.1", 10 + n / 10, stalled=True) for n in range(20)]
+    assert stalls.count(True) == 1
+    assert limiter.accepts("a", "10.0.0.1", 10.0, stalled=False)
+    assert limiter.accepts("a", "10.0.0.1", 10 + INTERVAL_S, stalled=True)
+    assert limiter.ignored == 19
+
+
+def test_few_players_of_one_address_count_in_an_interval():
+    limiter = ReportLimiter()
+    accepted = [limiter.accepts(f"{n}", "10.0.0.1", 10.0, stalled=True) for n in range(100)]
+    assert accepted.count(True) == PLAYERS_PER_ADDRESS
+    assert limiter.accepts("a", "10.0.0.2", 10.0, stalled=True)

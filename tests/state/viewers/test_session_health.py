@@ -2,8 +2,7 @@
 
 import pytest
 
-from edge.state.viewers.goodput import Goodput
-from edge.state.viewers.session_health import Segment
+from edge.state.viewers.session_health import Goodput, Segment
 
 
 def is_ever_slow(later):
