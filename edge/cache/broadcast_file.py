@@ -9,6 +9,7 @@ import logging
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -43,19 +44,15 @@ class _Content(Struct):
     entries: list[_Entry]
 
 
+@dataclass(eq=False, repr=False)
 class BroadcastFile:
-    """The file of one process.
+    """The file of one process."""
 
-    Args:
-        path: of the file.
-        broadcasts: what it keeps.
-        clock: that of the cache.
-    """
+    path: Path
+    broadcasts: Broadcasts  # what it keeps
+    clock: Callable[[], float]  # that of the cache
 
-    def __init__(self, path: Path, broadcasts: Broadcasts, clock: Callable[[], float]) -> None:
-        self._path = path
-        self._broadcasts = broadcasts
-        self._clock = clock
+    def __post_init__(self) -> None:
         self._saved = 0  # changes
         self._has_failed = False
         self._closed = asyncio.Event()
@@ -64,7 +61,7 @@ class BroadcastFile:
     async def open(self) -> None:
         """Read all files, and begin to save. Of each playlist, the latest version counts."""
         entries = await asyncio.to_thread(self._read_all)
-        now = self._clock()
+        now = self.clock()
         offset_s = time.time() - now
         for entry, timeline in sorted(entries, key=lambda pair: pair[0].seen_at):
             advanced_at, seen_at = (min(now, at - offset_s) for at in (entry.advanced_at, entry.seen_at))
@@ -72,7 +69,7 @@ class BroadcastFile:
                 timeline, entry.origin, advanced_at, seen_at, entry.unseen_s, entry.has_stopped
             )
             broadcast.uris.update(entry.uris)
-            self._broadcasts.plain.put(entry.name, broadcast)
+            self.broadcasts.plain.put(entry.name, broadcast)
         self._task = asyncio.create_task(self._run())
 
     async def close(self) -> None:
@@ -89,15 +86,15 @@ class BroadcastFile:
             await self._save()
 
     async def _save(self) -> None:
-        if (changes := self._broadcasts.changes) == self._saved:
+        if (changes := self.broadcasts.changes) == self._saved:
             return
         try:
             await asyncio.to_thread(
-                self._write, list(self._broadcasts.plain.items()), time.time() - self._clock()
+                self._write, list(self.broadcasts.plain.items()), time.time() - self.clock()
             )
         except OSError as error:
             if not self._has_failed:
-                log.warning("%s cannot be written: %s", self._path, error.strerror)
+                log.warning("%s cannot be written: %s", self.path, error.strerror)
             self._has_failed = True
         else:
             self._saved = changes
@@ -117,13 +114,13 @@ class BroadcastFile:
             )
             for name, one in broadcasts
         ]
-        new = self._path.with_suffix(".new")
+        new = self.path.with_suffix(".new")
         new.write_bytes(msgspec.msgpack.encode(_Content(FORMAT, entries)))
-        new.replace(self._path)
+        new.replace(self.path)
 
     def _read_all(self) -> list[tuple[_Entry, Timeline]]:
         entries = list[tuple[_Entry, Timeline]]()
-        for path in self._path.parent.glob("broadcasts-*[0-9]"):
+        for path in self.path.parent.glob("broadcasts-*[0-9]"):
             try:
                 content = msgspec.msgpack.decode(path.read_bytes(), type=_Content)
                 if content.format == FORMAT:

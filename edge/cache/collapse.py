@@ -10,6 +10,7 @@ that came after that purge join another fill.
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass
 from enum import Enum
 from functools import partial
 from typing import NamedTuple
@@ -60,33 +61,21 @@ class _RecentFailure(NamedTuple):
         return now < self.until and is_alike and _applies_to(self.failure, self.cause, fetch)
 
 
+@dataclass(eq=False, repr=False)
 class Fills:
-    """All fills in flight. At most one for each key can be joined.
+    """All fills in flight. At most one for each key can be joined."""
 
-    Args:
-        filler: runs them.
-        origins: their settings, services and clock are those of the cache.
-        store: has the stored responses.
-        counters: of the cache.
-        versions: know the newest segments, and their origins.
-    """
+    filler: Filler  # runs them
+    origins: Origins  # their settings, services and clock are those of the cache
+    store: TieredStore  # has the stored responses
+    counters: CacheCounters
+    versions: Versions  # know the newest segments, and their origins
 
-    def __init__(
-        self,
-        filler: Filler,
-        origins: Origins,
-        store: TieredStore,
-        counters: CacheCounters,
-        versions: Versions,
-    ) -> None:
-        self._settings = origins.settings
-        self._services = origins.services
-        self._clock = origins.clock
-        self._filler = filler
-        self._store = store
-        self._counters = counters
-        self._versions = versions
-        self._live = versions.live
+    def __post_init__(self) -> None:
+        self._settings = self.origins.settings
+        self._services = self.origins.services
+        self._clock = self.origins.clock
+        self._live = self.versions.live
         self._tasks: dict[Fill, asyncio.Task[Outcome]] = {}
         self._shared: dict[str, Fill] = {}  # the latest one for each key
         self._limit = SharedLimit(self._settings.fills_max)
@@ -129,7 +118,7 @@ class Fills:
             step = Step.USE if is_alone else next_step(fetch, fill, outcome, purges, is_first=joins == 0)
             if step is Step.USE:
                 return outcome
-            stale = self._store.peek(fetch.key.text)  # it may have been purged in the meantime
+            stale = self.store.peek(fetch.key.text)  # it may have been purged in the meantime
             joins += 1
 
     async def body_alone(self, fetch: Fetch) -> Body:
@@ -162,17 +151,17 @@ class Fills:
         limits = (self._limit, self._reloads) if key.is_blocking_reload else (self._limit,)
         if self._is_closed or not all(limit.has_space(claim) for limit in limits):
             failure = Failure.CLOSING if self._is_closed else Failure.TOO_MANY_FILLS
-            self._counters.fill_failed(failure.value)
+            self.counters.fill_failed(failure.value)
             return failure
         # A 304 would confirm the wrong variant.
         stale = stale if stale and fits(stale, fetch.forwarded) else None
         fill = Fill(fetch, stale, claim, is_shared=not (is_alone or self._is_personal(fetch)))
         if fill.is_shared:
             self._shared[key.text] = fill
-        self._counters.fills += 1
+        self.counters.fills += 1
         for limit in limits:
             limit.count(fill, claim)
-        self._tasks[fill] = asyncio.create_task(self._filler.run(fill))
+        self._tasks[fill] = asyncio.create_task(self.filler.run(fill))
         self._tasks[fill].add_done_callback(partial(self._on_end, fill, self._clock()))
         return fill
 
@@ -182,7 +171,7 @@ class Fills:
 
     def learn(self, key: CacheKey, playlist: StoredResponse) -> None:
         """Take over a playlist that another process has filled."""
-        self._filler.learn(key, playlist)
+        self.filler.learn(key, playlist)
 
     def purge(self, purge: Purge, matched: Mapping[str, object]) -> None:
         """Make sure that new requests get neither failures nor responses from before a purge.
@@ -192,7 +181,7 @@ class Fills:
             matched: keys of the purged stored responses. There may be many, so this only looks keys up.
         """
         self._purges += 1
-        self._filler.large.purge(purge)
+        self.filler.large.purge(purge)
         for key in _keys_hit(self._failures, purge, matched):
             del self._failures[key]
         hit = set(_keys_hit([fill.fetch.key.text for fill in self._tasks], purge, matched))
@@ -207,7 +196,7 @@ class Fills:
         tasks = list(self._tasks.values())
         for task in tasks:
             task.cancel()
-        self._filler.large.purge(Purge("prefix", "/"))
+        self.filler.large.purge(Purge("prefix", "/"))
         await asyncio.gather(*tasks, return_exceptions=True)
 
     def _on_end(self, fill: Fill, started_at: float, task: asyncio.Task[Outcome]) -> None:
@@ -230,9 +219,9 @@ class Fills:
         service.fills += 1
         if isinstance(outcome, FillResult) and outcome.response.playlist:
             self.on_playlist(fetch, outcome)
-        self._counters.fill_ended("failed" if isinstance(outcome, Failure) else fill.source, now - started_at)
+        self.counters.fill_ended("failed" if isinstance(outcome, Failure) else fill.source, now - started_at)
         if isinstance(outcome, Failure):
-            self._counters.fill_failed(outcome.value)
+            self.counters.fill_failed(outcome.value)
             service.fill_errors += 1
             service.origin_errors += outcome.is_servers_fault
             # A prefetch may have failed only because it had to wait for the fills of viewers.
@@ -266,11 +255,11 @@ class Fills:
 
     def _refresh_mpd(self, patch: Fetch) -> None:
         """Fill the MPD that a patch is for. Its players no longer do, but it tells whether the stream advances."""
-        if target := self._versions.streams.playlist_of(patch.key):
+        if target := self.versions.streams.playlist_of(patch.key):
             key = self._services.key_of(target)
-            stored = self._store.peek(key.text)
+            stored = self.store.peek(key.text)
             if key.service is patch.key.service and not (stored and stored.ttl_s(self._clock()) > 0):
-                self.start(self._versions.describe(Fetch(key, patch.forwarded)), stored)
+                self.start(self.versions.describe(Fetch(key, patch.forwarded)), stored)
 
 
 def priority_of(fetch: Fetch, live: LiveStreams) -> Priority:

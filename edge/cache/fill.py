@@ -4,7 +4,7 @@ import asyncio
 import logging
 from collections.abc import Collection
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from enum import Enum
 from typing import NamedTuple
 
@@ -111,38 +111,25 @@ class Fill:
         return is_open and self.is_shared and self.is_current
 
 
+@dataclass(eq=False, repr=False)
 class Filler:
-    """Takes fills through their states.
+    """Takes fills through their states."""
 
-    Args:
-        sources: send the requests. Their settings and clock are those of the cache.
-        store: where responses are stored.
-        counters: of the cache.
-        versions: decide what is kept of live streams.
-        observer: of fills.
-    """
+    sources: Sources  # send the requests. Their settings and clock are those of the cache.
+    store: TieredStore  # where responses are stored
+    counters: CacheCounters
+    versions: Versions  # decide what is kept of live streams
+    _: KW_ONLY
+    observer: Observer  # of fills
 
-    def __init__(
-        self,
-        sources: Sources,
-        store: TieredStore,
-        counters: CacheCounters,
-        versions: Versions,
-        *,
-        observer: Observer,
-    ) -> None:
-        settings = self._settings = sources.origins.settings
-        clock = self._clock = sources.origins.clock
-        self._sources = sources
-        self._store = store
-        self._counters = counters
-        self._live = versions.live
-        self._versions = versions
-        self._observer = observer
+    def __post_init__(self) -> None:
+        settings = self._settings = self.sources.origins.settings
+        clock = self._clock = self.sources.origins.clock
+        self._live = self.versions.live
         bytes_max = settings.in_flight_bytes or settings.memory_bytes
-        self.bodies = BodiesInFlight(bytes_max, store, counters, sources.origins.services)
-        self.large = LargeObjects(store, settings.object_max_bytes)
-        self._responses = ResponseBuilder(settings, self._live, counters, clock)
+        self.bodies = BodiesInFlight(bytes_max, self.store, self.counters, self.sources.origins.services)
+        self.large = LargeObjects(self.store, settings.object_max_bytes)
+        self._responses = ResponseBuilder(settings, self._live, self.counters, clock)
         self._holds = SharedLimit(settings.holds_max)
         self._holding: set[Fill] = set()
 
@@ -156,7 +143,7 @@ class Filler:
         timeout_s = max(timeout_s, settings.blocking_timeout_s if key.is_blocking_reload else 0.0)
         fetch = fill.fetch.within(timeout_s)
         fetch = replace(fetch, fields=conditions(fill.stale), claim=fill.claim, stale=fill.stale)
-        with self._observer.fill(key) as on_failure:
+        with self.observer.fill(key) as on_failure:
             try:
                 response = await self._request(fill, fetch)
                 if response.status in MISSING and fetch.expected:
@@ -173,10 +160,10 @@ class Filler:
             except UpstreamError as error:
                 log.debug("fill of %s: %s", key.path, error.failure)
                 on_failure(error.failure.value)
-                self._versions.streams.on_failure(key, error.failure)
+                self.versions.streams.on_failure(key, error.failure)
                 fill.state = State.FAILED
                 return error.failure
-            self._counters.revalidated += response.status == 304
+            self.counters.revalidated += response.status == 304
             self._count_bytes(response, 0 if isinstance(response.body, LargeBody) else len(response.body))
             return self._finish(fill, response, self._create(fetch, response))
 
@@ -184,7 +171,7 @@ class Filler:
         """The response for the object or slice. If slices are to be requested instead, it has a `LargeBody`."""
         fill.state = State.REQUESTING
         large = self.large
-        fetch_from = self._sources.fetch
+        fetch_from = self.sources.fetch
         if fetch.key.slice:
             response = large.take_slice(fetch.key) or large.check_slice(
                 fetch.key, await fetch_from(large.slice_fetch(fetch))
@@ -203,7 +190,7 @@ class Filler:
         """After a `response` that a segment is missing, ask a few times within `hold_s`, and once it is listed."""
         if hold_s <= 0 or not self._holds.has_space(fill.claim):
             return response
-        self._counters.held += 1
+        self.counters.held += 1
         self._holding.add(fill)
         self._holds.count(fill, fill.claim)
         try:
@@ -218,7 +205,7 @@ class Filler:
         finally:
             self._holding.remove(fill)
             self._holds.release(fill)
-        self._counters.held_in_vain += 1
+        self.counters.held_in_vain += 1
         return response
 
     async def _reserve(
@@ -229,7 +216,7 @@ class Filler:
         key = fetch.key
         is_large = response.status == 200 and not key.slice and (body.size or 0) > LARGE_BYTES
         if is_large and not self.bodies.has_space(key.text, body, fill.claim):
-            self._counters.fills_split += 1
+            self.counters.fills_split += 1
             return self.large.split(fetch, response)
         with suppress(TimeoutError):
             async with asyncio.timeout(min(fetch.left_s, self._settings.live_timeout_s)):
@@ -241,8 +228,8 @@ class Filler:
         self, fill: Fill, fetch: Fetch, response: UpstreamResponse, body: ArrivingBody
     ) -> FillResult:
         """Give the response to waiting requests while its body arrives. That may take long, but not pause for long."""
-        self._counters.streamed += 1
-        if origin := self._sources.origins.by_service.get(fill.claim.service):
+        self.counters.streamed += 1
+        if origin := self.sources.origins.by_service.get(fill.claim.service):
             origin.resumes.add(self._settings.retry_share)
         try:
             new, storable = self._create(replace(fetch, stale=None), response)
@@ -279,14 +266,14 @@ class Filler:
         The readers of a slice request its rest themselves.
         """
         may_resume = error.failure.is_servers_fault and etag.startswith('"') and body.is_kept
-        origin = self._sources.origins.by_service.get(fill.claim.service)
+        origin = self.sources.origins.by_service.get(fill.claim.service)
         if not may_resume or fill.fetch.key.slice or not (origin and origin.resumes.take(0.0)):
             raise error
         fill.state = State.RESUMING
         missing = body.received_bytes
         fetch = replace(fill.fetch, fields={"Range": f"bytes={missing}-", "If-Range": etag}, claim=fill.claim)
         try:
-            rest = await self._sources.fetch(fetch.within(self._settings.other_timeout_s))
+            rest = await self.sources.fetch(fetch.within(self._settings.other_timeout_s))
         except UpstreamError:
             raise error from None
         first, last, size = parse_content_range(rest.headers) or (-1, -1, -1)
@@ -303,46 +290,44 @@ class Filler:
             rest.discard()
         assert isinstance(content, bytes)
         body.add(content)
-        self._counters.resumed += 1
+        self.counters.resumed += 1
 
     def _count_bytes(self, response: UpstreamResponse, size_bytes: int) -> None:
-        self._counters.filled_bytes += size_bytes
+        self.counters.filled_bytes += size_bytes
         if response.age_s is None:
-            self._counters.origin_bytes += size_bytes
+            self.counters.origin_bytes += size_bytes
 
     def _create(self, fetch: Fetch, response: UpstreamResponse) -> NewResponse:
-        return self._responses.create(fetch, response, self._versions.completeness(fetch, response))
+        return self._responses.create(fetch, response, self.versions.completeness(fetch, response))
 
     def _finish(self, fill: Fill, received: UpstreamResponse, new: NewResponse) -> FillResult:
         """Store a complete response if that is allowed."""
         key = fill.fetch.key
         log.debug("fill of %s: %s", key.path, received.status)
-        response, storable = self._versions.newest(
-            key, received, new, self._store.peek(key.text) or fill.stale
-        )
+        response, storable = self.versions.newest(key, received, new, self.store.peek(key.text) or fill.stale)
         fill.state = State.DONE
         fill.tags = response.tags
         if received.status == 200:
             self._live.on_filled(key)
         if response.playlist and (received.status == 200 or self._live.is_live(key)):
             self.learn(key, response)
-        is_overtaken = self._versions.is_overtaken(fill.as_listed(fill.fetch), response, fill.stale)
+        is_overtaken = self.versions.is_overtaken(fill.as_listed(fill.fetch), response, fill.stale)
         if is_overtaken or not fill.is_current:  # a newer response may be stored already
-            self._counters.fills_overtaken += 1
+            self.counters.fills_overtaken += 1
             return _result(received, response, stored=False)
         storable = storable and (fill.is_shared or response.status == 200)
-        stored = storable and self._store.put(response)
-        self._counters.not_stored += not stored
+        stored = storable and self.store.put(response)
+        self.counters.not_stored += not stored
         if not stored and fill.is_shared and response.status != 429:  # a 429 says nothing about the object
-            self._store.drop(key.text)
+            self.store.drop(key.text)
         return _result(received, response, stored=stored)
 
     def learn(self, key: CacheKey, playlist: StoredResponse) -> None:
         """Take over a version of a playlist, and end the waits for segments that it lists."""
-        listed = self._versions.learn(key, playlist)
+        listed = self.versions.learn(key, playlist)
         for fill in self._holding if listed else ():
             if fill.fetch.key.target in listed:
-                fill.on_listed(self._versions.describe(Fetch(fill.fetch.key)))
+                fill.on_listed(self.versions.describe(Fetch(fill.fetch.key)))
 
 
 def _result(received: UpstreamResponse, response: StoredResponse, *, stored: bool) -> FillResult:

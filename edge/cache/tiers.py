@@ -6,6 +6,7 @@ read from disk. Uses in memory count for the disk as well; otherwise popular res
 
 import asyncio
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from edge.cache.counters import CacheCounters
@@ -54,22 +55,17 @@ class _Memory(IndexedStore[StoredResponse]):
             subscriber(key)
 
 
+@dataclass(eq=False, repr=False)
 class TieredStore:
-    """Stored responses by cache key, in memory and on disk.
+    """Stored responses by cache key, in memory and on disk."""
 
-    Args:
-        settings: limits, and the folder on disk.
-        counters: of the cache.
-        clock: the cache's clock, seconds.
-        wall: seconds since 1970, for files, which outlive the cache's clock.
-    """
+    settings: CacheSettings  # limits, and the folder on disk
+    counters: CacheCounters
+    clock: Clock  # the cache's clock, seconds
+    wall: Clock  # seconds since 1970, for files, which outlive the cache's clock
 
-    def __init__(self, settings: CacheSettings, counters: CacheCounters, clock: Clock, wall: Clock) -> None:
-        self._settings = settings
-        self._counters = counters
-        self._clock = clock
-        self._wall = wall
-        self.memory = _Memory(settings)
+    def __post_init__(self) -> None:
+        self.memory = _Memory(self.settings)
         self.get = self.memory.get
         self.peek = self.memory.peek
         self._sweeping: asyncio.Task[None] | None = None
@@ -101,11 +97,11 @@ class TieredStore:
         Raises:
             ConfigError: the folder cannot be used, or another process uses it.
         """
-        if not self._settings.disk_path:
+        if not self.settings.disk_path:
             return
-        self._health = DiskHealth(self._counters, self._clock, self._settings.disk_pause_s)
-        context = DiskContext(self._settings, self._counters, self._health, self._clock, self._promote)
-        self.memory.disk = await open_tier(context, self._wall)
+        self._health = DiskHealth(self.counters, self.clock, self.settings.disk_pause_s)
+        context = DiskContext(self.settings, self.counters, self._health, self.clock, self._promote)
+        self.memory.disk = await open_tier(context, self.wall)
 
     async def close(self) -> None:
         """Finish pending writes, for at most a short time, and close the disk."""

@@ -7,6 +7,7 @@ origin that had listed it. Other copies are revalidated once a playlist lists th
 import logging
 import math
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from msgspec.structs import replace
 
@@ -26,30 +27,17 @@ from edge.playlists.timeline import timeline_of
 log = logging.getLogger(__name__)
 
 
+@dataclass(eq=False, repr=False)
 class Versions:
-    """The live playlists and segments of one cache.
+    """The live playlists and segments of one cache."""
 
-    Args:
-        store: has the copies.
-        live: learns what playlists list.
-        streams: learn from which origins they come.
-        clock: the cache's.
-        purge_front: removes an object from a cache in front of this one.
-    """
+    store: TieredStore  # has the copies
+    live: LiveStreams  # learns what playlists list
+    streams: Streams  # learn from which origins they come
+    clock: Callable[[], float]  # the cache's
+    purge_front: Callable[[Purge], None]  # removes an object from a cache in front of this one
 
-    def __init__(
-        self,
-        store: TieredStore,
-        live: LiveStreams,
-        streams: Streams,
-        clock: Callable[[], float],
-        purge_front: Callable[[Purge], None],
-    ) -> None:
-        self.live = live
-        self.streams = streams
-        self._store = store
-        self._clock = clock
-        self._purge_front = purge_front
+    def __post_init__(self) -> None:
         self.broadcasts = Broadcasts()
 
     def describe(self, fetch: Fetch) -> Fetch:
@@ -70,7 +58,7 @@ class Versions:
     ) -> NewResponse:
         """`new`, or the stored playlist if that is newer. After a restart, old objects of the stream become stale."""
         response = new.response
-        now = self._clock()
+        now = self.clock()
         if response.playlist or self.streams.is_playlist(key):
             self.streams.on_filled(key, received)
             self._revalidate_if_restarted(key, response, is_from_origin=received.age_s is None)
@@ -96,7 +84,7 @@ class Versions:
     ) -> None:
         """Other nodes may have old objects without knowing the playlist, so the one that asks the origin tells them."""
         streams = self.streams
-        now = self._clock()
+        now = self.clock()
         stream, _, is_exclusive = streams.media_source(streams.name_of(key.path), playlist.origin)
         purges = self.broadcasts.outdated_by(
             key, playlist, now - playlist.age_s(now), is_exclusive=is_exclusive
@@ -122,12 +110,12 @@ class Versions:
         inits = [linked_target(key.target, uri) for uri in init_uris(playlist.playlist)]
         self.streams.learn(key.target, playlist.playlist, playlist.origin, [*listed, *inits])
         source = self.streams.media_source(self.streams.name_of(key.path), playlist.origin)
-        for stored in filter(None, map(self._store.peek, listed)):
+        for stored in filter(None, map(self.store.peek, listed)):
             if not (stored.completeness is Completeness.EARLY and self.live.is_upcoming(stored.key)):
                 self.confirm(stored, source)
-        for stored in filter(None, map(self._store.peek, inits)):
+        for stored in filter(None, map(self.store.peek, inits)):
             if stored.status in MISSING:
-                self._store.drop(stored.key)
+                self.store.drop(stored.key)
             else:
                 self.confirm_init(stored, source)
         return listed
@@ -144,7 +132,7 @@ class Versions:
         """Whether a playlist has listed a segment since it was requested, so that its copy must not be stored."""
         if fetch.is_listed or new.completeness is Completeness.LISTED or fetch.key.slice:
             return False
-        stored = self._store.peek(new.key)
+        stored = self.store.peek(new.key)
         expected = self.live.expected(fetch.key)
         has_better = stored not in (None, stale) and stored and stored.completeness is Completeness.LISTED
         return bool(has_better) or (expected is not None and expected.is_listed)
@@ -152,7 +140,7 @@ class Versions:
     def confirm(self, stored: StoredResponse, source: Source) -> StoredResponse | None:
         """What is left of a stored response for a segment that is listed now: itself, a stale copy, or nothing."""
         if stored.status in MISSING:
-            self._store.drop(stored.key)
+            self.store.drop(stored.key)
             return None
         is_foreign = stored.origin != source.origin and source.is_exclusive
         if stored.status != 200 or (stored.completeness is Completeness.LISTED and not is_foreign):
@@ -167,7 +155,7 @@ class Versions:
     def _make_stale(self, stored: StoredResponse) -> StoredResponse:
         if stored.completeness is Completeness.EARLY and not stored.lifetime.fresh_s:
             return stored
-        self._purge_front(Purge("url", stored.key))
+        self.purge_front(Purge("url", stored.key))
         lifetime = replace(stored.lifetime, fresh_s=0.0, stale_while_revalidate_s=0.0)
-        self._store.put(stale := replace(stored, lifetime=lifetime, completeness=Completeness.EARLY))
+        self.store.put(stale := replace(stored, lifetime=lifetime, completeness=Completeness.EARLY))
         return stale

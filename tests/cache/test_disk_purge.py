@@ -119,13 +119,13 @@ async def test_a_purge_while_the_file_is_read(world, monkeypatch, purge):
 async def test_a_purge_between_a_read_and_the_response(world, monkeypatch, purge):
     cache = await cached(world)
     forget(cache)
-    context = tier(cache)._reader._context
+    context = tier(cache)._reader.context
 
     def promote(found):
         context.promote(found)
         asyncio.get_running_loop().call_soon(cache.purge, purge)  # before the waiting request continues
 
-    monkeypatch.setattr(tier(cache)._reader, "_context", replace(context, promote=promote))
+    monkeypatch.setattr(tier(cache)._reader, "context", replace(context, promote=promote))
     assert (await ask(cache)).body == b"new"
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+from dataclasses import dataclass
 
 from edge.cache.disk.workers import BusyError, Workers
 from edge.http.body import PIECE_BYTES, Body, BrokenBodyError, Pieces
@@ -9,28 +10,18 @@ from edge.http.body import PIECE_BYTES, Body, BrokenBodyError, Pieces
 _TIMEOUT_S = 4.0  # for one piece; a slower disk cannot deliver video
 
 
+@dataclass(eq=False, repr=False, slots=True, weakref_slot=True)
 class FileBody(Body):
-    """The body of a stored response in an open file. It stays readable after the response is evicted or purged.
+    """The body of a stored response in an open file. It stays readable after the response is evicted or purged."""
 
-    Args:
-        fd: descriptor of the file; closed with this object.
-        first: offset of the body in the file.
-        size: of the body, bytes.
-        digest: of the body, according to the file.
-        readers: threads to read in.
-    """
-
-    __slots__ = ("__weakref__", "_fd", "_first", "_readers", "digest", "size")
-
-    def __init__(self, fd: int, first: int, size: int, digest: bytes, readers: Workers) -> None:
-        self._fd = fd
-        self._first = first
-        self.size = size
-        self._readers = readers
-        self.digest = digest
+    fd: int  # descriptor of the file; closed with this object
+    body_at: int  # offset of the body in the file
+    size: int  # of the body, bytes
+    digest: bytes  # of the body, according to the file
+    readers: Workers  # threads to read in
 
     def __del__(self) -> None:
-        os.close(self._fd)
+        os.close(self.fd)
 
     def read(self, first: int, size: int) -> bytes:
         """At most `size` bytes from offset `first`. This blocks.
@@ -38,7 +29,7 @@ class FileBody(Body):
         Raises:
             OSError: the disk fails, or the file was truncated.
         """
-        piece = os.pread(self._fd, min(size, len(self) - first), self._first + first)
+        piece = os.pread(self.fd, min(size, len(self) - first), self.body_at + first)
         if not piece:
             raise BrokenBodyError("the file was truncated")
         return piece
@@ -49,7 +40,7 @@ class FileBody(Body):
         while first < end:
             try:
                 async with asyncio.timeout(_TIMEOUT_S):
-                    piece = await self._readers.run(self.read, first, min(PIECE_BYTES, end - first))
+                    piece = await self.readers.run(self.read, first, min(PIECE_BYTES, end - first))
             except (OSError, TimeoutError, BusyError) as error:
                 raise BrokenBodyError("the body cannot be read from disk") from error
             first += len(piece)

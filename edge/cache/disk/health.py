@@ -2,6 +2,7 @@
 
 import logging
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from edge.cache.counters import CacheCounters
 from edge.cache.disk.writer import failure_reason
@@ -9,19 +10,15 @@ from edge.cache.disk.writer import failure_reason
 log = logging.getLogger(__name__)
 
 
+@dataclass(eq=False, repr=False)
 class DiskHealth:
-    """Whether the disk may be written and read. After an error it is paused; each pause is logged once.
+    """Whether the disk may be written and read. After an error it is paused; each pause is logged once."""
 
-    Args:
-        counters: of the cache.
-        clock: the cache's clock, seconds.
-        pause_s: length of a pause.
-    """
+    counters: CacheCounters
+    clock: Callable[[], float]  # the cache's clock, seconds
+    pause_s: float  # length of a pause
 
-    def __init__(self, counters: CacheCounters, clock: Callable[[], float], pause_s: float) -> None:
-        self._counters = counters
-        self._clock = clock
-        self._pause_s = pause_s
+    def __post_init__(self) -> None:
         self._write_from = float("-inf")
         self._read_from = float("-inf")
         self._was_full = False
@@ -29,7 +26,7 @@ class DiskHealth:
     @property
     def writable(self) -> bool:
         """Whether responses may be written now."""
-        return self._clock() >= self._write_from
+        return self.clock() >= self._write_from
 
     @property
     def full(self) -> bool:
@@ -39,32 +36,32 @@ class DiskHealth:
     @property
     def readable(self) -> bool:
         """Whether responses may be read now."""
-        return self._clock() >= self._read_from
+        return self.clock() >= self._read_from
 
     def write_failed(self, error: OSError) -> bool:
         """Count a failed write and pause writing; False if it was paused already."""
         self.failed(error)
         starts_pause = self.writable
         if starts_pause:
-            self._write_from = self._clock() + self._pause_s
+            self._write_from = self.clock() + self.pause_s
             self._was_full = failure_reason(error) == "full"
             log.warning(
                 "the cache cannot write to disk (%s); it stores new objects in memory only and tries again in %g s",
                 error.strerror,
-                self._pause_s,
+                self.pause_s,
             )
         return starts_pause
 
     def read_late(self) -> None:
         """Count a read that took too long, and pause reading."""
-        self._counters.disk_failed("timeout")
+        self.counters.disk_failed("timeout")
         if self.readable:
             log.warning(
                 "the cache's disk is too slow; objects come from the origin, and it tries again in %g s",
-                self._pause_s,
+                self.pause_s,
             )
-        self._read_from = self._clock() + self._pause_s
+        self._read_from = self.clock() + self.pause_s
 
     def failed(self, error: OSError) -> None:
         """Count another error, without a pause."""
-        self._counters.disk_failed(failure_reason(error))
+        self.counters.disk_failed(failure_reason(error))

@@ -25,23 +25,14 @@ _SERIAL_STARTS_SHIFT = 40
 
 @dataclass(frozen=True, slots=True)
 class OpenedFolder:
-    """A folder that this process has locked.
+    """A folder that this process has locked."""
 
-    Args:
-        journal: open for appending.
-        contents: the purges in it.
-        serials: numbers of the files, in ascending order.
-        junk: number of other files among them.
-        serial: greater than the numbers of all files; new ones are numbered from the next one.
-        lock: descriptor of the lock. The system releases it when the process ends, even after a crash.
-    """
-
-    journal: Journal
-    contents: Contents
-    serials: list[int]
-    junk: int
-    serial: int
-    lock: int
+    journal: Journal  # open for appending
+    contents: Contents  # the purges in it
+    serials: list[int]  # numbers of the files, in ascending order
+    junk: int  # number of other files among them
+    serial: int  # greater than the numbers of all files; new ones are numbered from the next one
+    lock: int  # descriptor of the lock. The system releases it when the process ends, even after a crash.
 
 
 def open_folder(root: Path, files: Files, wall: float, away_max_s: float) -> OpenedFolder | None:

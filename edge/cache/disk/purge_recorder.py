@@ -26,15 +26,11 @@ Callback = Callable[[], None]
 
 @dataclass(frozen=True, slots=True)
 class DiskSync:
-    """How to make sure that purges are applied to all files.
+    """How to make sure that purges are applied to all files."""
 
-    Args:
-        flush: waits until all purges so far are applied; False if that fails or takes too long.
-        sync: makes that survive a power failure. This blocks.
-    """
-
+    # Waits until all purges so far are applied; False if that fails or takes too long
     flush: Callable[[], Awaitable[bool]]
-    sync: Callable[[], None]
+    sync: Callable[[], None]  # makes that survive a power failure. This blocks.
 
 
 class PurgeRecorder:

@@ -26,53 +26,41 @@ _PROCESS_LIMITS = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOMEM})  # error
 
 @dataclass(frozen=True, slots=True)
 class DiskContext:
-    """What the disk tier shares with the rest of the cache.
+    """What the disk tier shares with the rest of the cache."""
 
-    Args:
-        settings: limits and timeouts.
-        counters: of the cache.
-        health: pauses after errors.
-        clock: the cache's clock, seconds.
-        promote: stores a response in memory that was read from disk and is current.
-    """
-
-    settings: CacheSettings
+    settings: CacheSettings  # limits and timeouts
     counters: CacheCounters
-    health: DiskHealth
-    clock: Callable[[], float]
+    health: DiskHealth  # pauses after errors
+    clock: Callable[[], float]  # the cache's clock, seconds
+    # Stores a response in memory that was read from disk and is current
     promote: Callable[[StoredResponse], None]
 
 
+@dataclass(eq=False, repr=False)
 class Reader:
-    """Reads stored responses.
+    """Reads stored responses."""
 
-    Args:
-        files: of the tier.
-        index: the responses on disk.
-        clocks: converts times.
-        context: settings, counters and the like.
-    """
+    files: Files
+    index: EntryIndex  # the responses on disk
+    clocks: Clocks  # converts times
+    context: DiskContext
 
-    def __init__(self, files: Files, index: EntryIndex, clocks: Clocks, context: DiskContext) -> None:
-        self._files = files
+    def __post_init__(self) -> None:
         self._workers = Workers("edge-disk-read", THREADS, READS_MAX)
-        self._index = index
-        self._clocks = clocks
-        self._context = context
         self._reads: dict[int, asyncio.Task[StoredResponse | None]] = {}  # in progress, by number of the file
         self._open: OrderedDict[str, StoredResponse] = OrderedDict()  # those whose body stays on disk
 
     async def load(self, key: str) -> StoredResponse | None:
         """The current response for `key`; None if there is none, or it cannot be read."""
-        entry = self._index.get(key)
+        entry = self.index.get(key)
         if entry is None:
             return None
         if entry.pending and not isinstance(entry.pending.body, FileBody):
-            self._context.promote(entry.pending)  # evicted from memory before it was written
+            self.context.promote(entry.pending)  # evicted from memory before it was written
         response = entry.pending or self._open.get(key)
         if response is None:
             response = await self._read_once(key, entry)
-            if self._index.peek(key) is not entry:  # purged or replaced in the meantime
+            if self.index.peek(key) is not entry:  # purged or replaced in the meantime
                 return None
         if response:
             response.expire(entry.stale_from)
@@ -95,7 +83,7 @@ class Reader:
         """Start reading a file, or wait for a read in progress."""
         task = self._reads.get(entry.serial)
         if task is None:
-            if not self._context.health.readable:
+            if not self.context.health.readable:
                 return None
             task = self._reads[entry.serial] = asyncio.create_task(self._read(key, entry))
             task.add_done_callback(lambda _: self._reads.pop(entry.serial, None))
@@ -104,10 +92,10 @@ class Reader:
 
     async def _read(self, key: str, entry: Entry) -> StoredResponse | None:
         content = await self._read_file(key, entry)
-        if content is None or self._index.peek(key) is not entry:
+        if content is None or self.index.peek(key) is not entry:
             return None
         header, body = content
-        response = to_stored_response(header, body, self._clocks, self._context.clock())
+        response = to_stored_response(header, body, self.clocks, self.context.clock())
         response.expire(entry.stale_from)
         if isinstance(body, FileBody):
             entry.verified = True
@@ -115,17 +103,17 @@ class Reader:
             if len(self._open) > OPEN_MAX:
                 self._open.popitem(last=False)
         else:
-            self._context.promote(response)
+            self.context.promote(response)
         return response
 
     async def _read_file(self, key: str, entry: Entry) -> tuple[ObjectHeader, bytes | FileBody] | None:
         """The contents of a file. Errors are counted, and the entry of a damaged file is removed."""
-        context = self._context
-        settings = self._context.settings
+        context = self.context
+        settings = self.context.settings
         try:
             async with asyncio.timeout(settings.disk_timeout_s + entry.body_bytes / _SLOWEST_BYTES_S):
                 arguments = (entry.serial, settings.disk_stream_bytes, not entry.verified)
-                header, body = await self._workers.run(self._files.load, *arguments)
+                header, body = await self._workers.run(self.files.load, *arguments)
             if header.meta.key == key:
                 return header, body
             self._on_damaged(key, entry)
@@ -137,11 +125,11 @@ class Reader:
             self._on_damaged(key, entry)
         except OSError as error:
             context.health.failed(error)
-            if error.errno not in _PROCESS_LIMITS and self._index.peek(key) is entry:
-                self._index.drop(key)
+            if error.errno not in _PROCESS_LIMITS and self.index.peek(key) is entry:
+                self.index.drop(key)
         return None
 
     def _on_damaged(self, key: str, entry: Entry) -> None:
-        if self._index.peek(key) is entry:  # otherwise the file was removed on purpose
-            self._context.counters.disk_failed("damaged")
-            self._index.drop(key)
+        if self.index.peek(key) is entry:  # otherwise the file was removed on purpose
+            self.context.counters.disk_failed("damaged")
+            self.index.drop(key)

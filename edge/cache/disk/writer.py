@@ -22,38 +22,26 @@ _FULL = frozenset({errno.ENOSPC, errno.EDQUOT})
 
 @dataclass(slots=True, eq=False)
 class Job:
-    """One change of one file. Without `meta`, `stale_from` and `remove`, it changes nothing and only marks a position.
+    """One change of one file. Without `meta`, `stale_from` and `remove`, it only marks a position in the queue."""
 
-    Args:
-        serial: number of the file.
-        meta: encoded metadata; write the file, with `body`.
-        body: of the response.
-        stale_from: mark the response as stale since this time, wall clock.
-        remove: remove the file.
-        done: called on the event loop afterwards, with the error if there was one.
-    """
-
-    serial: int
-    meta: bytes = b""
-    body: bytes | FileBody = b""
-    stale_from: float | None = None
-    remove: bool = False
+    serial: int  # number of the file
+    meta: bytes = b""  # encoded metadata; write the file, with `body`
+    body: bytes | FileBody = b""  # of the response
+    stale_from: float | None = None  # mark the response as stale since this time, wall clock
+    remove: bool = False  # remove the file
+    # Called on the event loop afterwards, with the error if there was one
     done: Callable[[OSError | None], None] | None = None
 
 
+@dataclass(eq=False, repr=False)
 class Writer:
-    """The queue of changes, and the thread that carries them out.
+    """The queue of changes, and the thread that carries them out."""
 
-    Args:
-        files: of the tier.
-        backlog_bytes: limit for queued bodies.
-        on_error: called when marking or removing a file failed.
-    """
+    files: Files
+    backlog_bytes: int  # limit for queued bodies
+    on_error: Callable[[OSError], None]  # called when marking or removing a file failed
 
-    def __init__(self, files: Files, backlog_bytes: int, on_error: Callable[[OSError], None]) -> None:
-        self._files = files
-        self._backlog_bytes = backlog_bytes
-        self._on_error = on_error
+    def __post_init__(self) -> None:
         self._thread = Workers("edge-disk-write", 1, 1)
         self._jobs: deque[Job] = deque()
         self._wake = asyncio.Event()
@@ -65,7 +53,7 @@ class Writer:
     @property
     def backlog_full(self) -> bool:
         """Whether no more responses should be queued."""
-        return self.waiting_bytes >= self._backlog_bytes or self.waiting_objects >= WAITING_MAX
+        return self.waiting_bytes >= self.backlog_bytes or self.waiting_objects >= WAITING_MAX
 
     def add(self, job: Job) -> None:
         """Queue a change."""
@@ -106,7 +94,7 @@ class Writer:
                 self._wake.clear()
                 continue
             try:
-                errors = await self._thread.run(_carry_out, self._files, batch)
+                errors = await self._thread.run(_carry_out, self.files, batch)
             except BusyError:
                 return
             for job, error in zip(batch, errors, strict=True):
@@ -131,7 +119,7 @@ class Writer:
         if job.done:
             job.done(error)
         elif error:
-            self._on_error(error)
+            self.on_error(error)
             self._too_many_failed |= len(self._failed) >= FAILED_MAX
             if not self._too_many_failed:
                 self._failed[job.serial] = job

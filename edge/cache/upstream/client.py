@@ -11,6 +11,7 @@ import re
 import zlib
 from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
+from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import partial
 from typing import Any
@@ -43,29 +44,19 @@ _ABOUT_COOKIES = re.compile(r'\s*(no-cache|private)="?set-cookie"?\s*(,\s*|$)', 
 _Read = Callable[[aiohttp.ClientResponse, ArrivingBody], Coroutine[Any, Any, None]]
 
 
+@dataclass(eq=False, repr=False)
 class UpstreamClient:
     """The connections of one cache. Each service has up to `connections_max` to each server.
 
     Live fills get them first. Requests that a server holds on purpose do not count, so they keep no others waiting.
-
-    Args:
-        name: of this cache in CDN-Loop (RFC 8586) and Via.
-        settings: limits and timeouts.
-        clock: the cache's, seconds.
-        traces: callbacks for each request.
     """
 
-    def __init__(
-        self,
-        name: str,
-        settings: CacheSettings,
-        clock: Callable[[], float],
-        traces: Sequence[aiohttp.TraceConfig] = (),
-    ) -> None:
-        self.name = name
-        self.settings = settings
-        self.clock = clock
-        self._traces = list(traces)
+    name: str  # of this cache in CDN-Loop (RFC 8586) and Via
+    settings: CacheSettings  # limits and timeouts
+    clock: Callable[[], float]  # the cache's, seconds
+    traces: Sequence[aiohttp.TraceConfig] = ()  # callbacks for each request
+
+    def __post_init__(self) -> None:
         self._session: aiohttp.ClientSession | None = None
         self._resolver: CachingResolver | None = None
         self._slots = WeakValueDictionary[tuple[str, str], SharedLimit]()  # by service and server
@@ -76,7 +67,7 @@ class UpstreamClient:
         self._session = create_client(
             connector=FollowingConnector(self._resolver),
             auto_decompress=False,
-            trace_configs=self._traces,
+            trace_configs=list(self.traces),
             middlewares=(_disable_retries,),
             max_line_size=_FIELD_MAX_BYTES,
             max_field_size=_FIELD_MAX_BYTES,

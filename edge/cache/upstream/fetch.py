@@ -204,9 +204,8 @@ class Fetch(Struct, frozen=True):
     source: Source = NO_SOURCE
     stale: StoredResponse | None = None  # the version that the conditions in `fields` are about
     has_alternative: bool = False  # another source can be asked if this one is slow
-    is_played: bool = (
-        False  # it is for a live playlist that has advanced until now, or whose backup is not aligned
-    )
+    # It is for a live playlist that has advanced until now, or whose backup is not aligned.
+    is_played: bool = False
 
     @property
     def is_listed(self) -> bool:

@@ -4,6 +4,7 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable, Collection, Coroutine
 from contextlib import ExitStack, suppress
+from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol
 
 from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamResponse
@@ -37,17 +38,14 @@ class _Link(NamedTuple):
     arriving: dict[ArrivingBody, None]  # live segments
 
 
+@dataclass(eq=False, repr=False)
 class OriginLinks:
-    """The link to the origins of each service.
+    """The link to the origins of each service."""
 
-    Args:
-        live: what playlists say of segments.
-        dwell_s: see `OriginLink`.
-    """
+    live: Playlists  # what playlists say of segments
+    dwell_s: float  # see `OriginLink`
 
-    def __init__(self, live: Playlists, dwell_s: float) -> None:
-        self._live = live
-        self._dwell_s = dwell_s
+    def __post_init__(self) -> None:
         self._links: dict[str, _Link] = {}  # by name of the service
         self._tasks: dict[asyncio.Task[None], None] = {}
         self.is_enabled = False
@@ -61,7 +59,7 @@ class OriginLinks:
     def state_of(self, service: str) -> OriginLink:
         """That of a service, which is created if it has none."""
         if service not in self._links:
-            self._links[service] = _Link(OriginLink(self._dwell_s), asyncio.Lock(), {})
+            self._links[service] = _Link(OriginLink(self.dwell_s), asyncio.Lock(), {})
         return self._links[service].state
 
     def set_enabled(self, *, enabled: bool) -> None:
@@ -100,9 +98,9 @@ class OriginLinks:
             raise UpstreamError(Failure.THIN_LINK)
         link = self._links[service]
         # Another node that is refused would fetch it through the same link.
-        if self._live.listed_by(target) in link.state.withdrawn and not fetch.cdn_loop.from_peer:
+        if self.live.listed_by(target) in link.state.withdrawn and not fetch.cdn_loop.from_peer:
             raise UpstreamError(Failure.THIN_LINK)
-        if not (link.state.is_short(time.monotonic()) and self._live.is_recording(target)):
+        if not (link.state.is_short(time.monotonic()) and self.live.is_recording(target)):
             return
         try:
             async with asyncio.timeout(fetch.left_s / 2):
@@ -126,7 +124,7 @@ class OriginLinks:
         now = time.monotonic()
         self.state_of(name).on_segment(size, now)
         link = self._links[name]
-        segment = Segment(self._live.listed_by(fetch.key.target), size, fetch.expected.segment_s, now)
+        segment = Segment(self.live.listed_by(fetch.key.target), size, fetch.expected.segment_s, now)
         if isinstance(body, ArrivingBody):
             link.arriving[body] = None
             body.reading.add_done_callback(lambda _: link.arriving.pop(body))

@@ -343,37 +343,24 @@ class Origin:
         return True
 
 
+@dataclass(eq=False, repr=False)
 class Origins:
-    """The `Origin` of each service, while services come, change and go. Requests in flight end as they began.
+    """The `Origin` of each service, while services come, change and go. Requests in flight end as they began."""
 
-    Args:
-        client: sends the requests. Its settings have the origins of section `cache`.
-        services: have the counters.
-        rng: jitter of retries.
-        headers_of: the fields for the origins of the service with a name.
-        keys_of: the keys for its buckets.
-    """
+    client: UpstreamClient  # sends the requests. Its settings have the origins of section `cache`.
+    services: ServiceIndex  # have the counters
+    rng: random.Random  # jitter of retries
+    # The fields for the origins of the service with a name
+    headers_of: Callable[[str], OriginHeaders] = lambda _: OriginHeaders()
+    keys_of: Callable[[str], BucketKeys] = lambda _: BucketKeys()  # the keys for its buckets
 
-    def __init__(
-        self,
-        client: UpstreamClient,
-        services: ServiceIndex,
-        rng: random.Random,
-        headers_of: Callable[[str], OriginHeaders] = lambda _: OriginHeaders(),
-        keys_of: Callable[[str], BucketKeys] = lambda _: BucketKeys(),
-    ) -> None:
-        self.client = client
-        self.services = services
-        self.rng = rng
-        settings = client.settings
-        self.clock = client.clock
-        self.settings = settings
+    def __post_init__(self) -> None:
+        settings = self.settings = self.client.settings
+        self.clock = self.client.clock
         self.probes: set[asyncio.Task[None]] = set()
         self.configured = settings.origins or (OriginServer(settings.origin.rstrip("/")),)
-        self._headers_of = headers_of
-        self._keys_of = keys_of
-        pool = OriginPool(self.configured, settings.origin_rules, rng)
-        self.by_service = {"": Origin(DEFAULT_SERVICE, pool, OriginHeaders(), keys_of(""), self)}  # by name
+        pool = OriginPool(self.configured, settings.origin_rules, self.rng)
+        self.by_service = {"": Origin(DEFAULT_SERVICE, pool, OriginHeaders(), self.keys_of(""), self)}
 
     @property
     def pools(self) -> dict[str, OriginPool]:
@@ -421,8 +408,8 @@ class Origins:
                 servers = service_origins(service, ())
                 pool = OriginPool(servers, self.settings.origin_rules, self.rng)
                 pool.set_servers(servers, known.pool.states if known else ())
-            headers = self._headers_of(service.name)
-            keys = self._keys_of(service.name)
+            headers = self.headers_of(service.name)
+            keys = self.keys_of(service.name)
             self.by_service[service.name] = Origin(service, pool, headers, keys, self)
 
 

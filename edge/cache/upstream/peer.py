@@ -10,6 +10,7 @@ import dataclasses
 import logging
 import math
 from collections.abc import Callable, Mapping
+from dataclasses import KW_ONLY, dataclass
 from functools import partial
 from typing import NamedTuple
 from urllib.parse import quote, unquote
@@ -77,37 +78,21 @@ class _Outage(NamedTuple):
     warn_at: float
 
 
+@dataclass(eq=False, repr=False)
 class Peers:
-    """Requests objects from other nodes.
+    """Requests objects from other nodes."""
 
-    Args:
-        origins: share their client, services and clock.
-        counters: of the cache.
-        purges: of the cache; copies that are older are refused.
-        header_for: the value of the field that authenticates this node to the node with a name.
-        tls: how to verify other nodes.
-        is_lost: whether the node with a name is suspect or unreachable.
-    """
+    origins: Origins  # share their client, services and clock
+    counters: CacheCounters
+    purges: PurgeLog  # of the cache; copies that are older are refused
+    # The value of the field that authenticates this node to the node with a name
+    header_for: Callable[[str], str]
+    tls: ClientTls  # how to verify other nodes
+    _: KW_ONLY
+    is_lost: Callable[[str], bool]  # whether the node with a name is suspect or unreachable
 
-    def __init__(
-        self,
-        origins: Origins,
-        counters: CacheCounters,
-        purges: PurgeLog,
-        header_for: Callable[[str], str],
-        tls: ClientTls,
-        *,
-        is_lost: Callable[[str], bool],
-    ) -> None:
-        self._client = origins.client
-        self._services = origins.services
-        self._clock = origins.clock
-        self._settings = origins.settings
-        self._counters = counters
-        self._purges = purges
-        self._header_for = header_for
-        self._tls = tls
-        self._is_lost = is_lost
+    def __post_init__(self) -> None:
+        self._clock = self.origins.clock
         # URLs for other nodes at which no connection could be opened.
         self._skipped_until = BoundedDict[str, float](_NODES_MAX)
         self._outages = BoundedDict[str, _Outage](_NODES_MAX)  # by name of the node
@@ -121,13 +106,13 @@ class Peers:
             UpstreamError: the request failed, or the response cannot be used.
         """
         # Half of the time is left for other sources.
-        fetch = fetch.within(min(fetch.left_s, self._settings.live_timeout_s / 2 + fetch.node_hold_s))
+        fetch = fetch.within(min(fetch.left_s, self.origins.settings.live_timeout_s / 2 + fetch.node_hold_s))
         fetch = replace(fetch.for_origin(fetch.source.origin), has_alternative=True)
         fields = {
             **fetch.viewer_fields,
             **_expected_fields(fetch.expected),
             **_source_fields(fetch.source),
-            HEADER: self._header_for(source.node),
+            HEADER: self.header_for(source.node),
             PRIVATE_HEADER: "1",
         }
         if fetch.size_min:
@@ -141,10 +126,10 @@ class Peers:
         )
         server = source.url if is_skipped else source.peer_url
         asked_at = self._clock()
-        is_lost = partial(self._is_lost, source.node)
+        is_lost = partial(self.is_lost, source.node)
         try:
             url = parse_url(server + fetch.key.target)
-            request = self._client.get(fetch, url, fields, self._tls, is_lost=is_lost)
+            request = self.origins.client.get(fetch, url, fields, self.tls, is_lost=is_lost)
             if fetch.node_hold_s or source.cached_only:  # for other requests, a second source is asked soon
                 request = unless_lost(request, is_lost)
             response = self._accept(fetch, await request, asked_at)
@@ -155,17 +140,17 @@ class Peers:
             if error.failure.is_unconnected:
                 self._on_outage(source, error.failure)
             if not source.cached_only:
-                self._counters.peer_failed(error.failure.value)
+                self.counters.peer_failed(error.failure.value)
                 if error.failure is Failure.PURGED and not no_cache:
                     return await self.fetch(fetch, source, no_cache=True)
             raise
         self._outages.pop(source.node, None)
-        self._counters.peer_fills += 1
+        self.counters.peer_fills += 1
         if isinstance(response.body, ArrivingBody):
             response.body.reading.add_done_callback(self._on_body_end)
         if is_stale_copy(response):
-            self._counters.fill_failed(STALE_COPY)
-            self._services.counters_of(fetch.key.service).origin_errors += 1
+            self.counters.fill_failed(STALE_COPY)
+            self.origins.services.counters_of(fetch.key.service).origin_errors += 1
         return response
 
     def _accept(self, fetch: Fetch, response: UpstreamResponse, asked_at: float) -> UpstreamResponse:
@@ -185,7 +170,7 @@ class Peers:
             failure = Failure.OTHER_SERVICE
         elif age_s is None:
             failure = Failure.STRANGER
-        elif self._purges.purged_since(key.target, parse_tags(headers).valid, asked_at + held_s - age_s):
+        elif self.purges.purged_since(key.target, parse_tags(headers).valid, asked_at + held_s - age_s):
             failure = Failure.PURGED
         else:
             stream, origin, _ = source_in(headers)
@@ -198,7 +183,7 @@ class Peers:
 
     def _on_body_end(self, reading: asyncio.Future[None]) -> None:
         if not reading.cancelled() and isinstance(error := reading.exception(), UpstreamError):
-            self._counters.peer_failed(error.failure.value)
+            self.counters.peer_failed(error.failure.value)
 
     def _on_outage(self, source: FillSource, failure: Failure) -> None:
         """Log a warning if no connection to a node was possible for `WARN_AFTER_S`, although it is alive in gossip."""

@@ -8,7 +8,7 @@ import dataclasses
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -41,9 +41,8 @@ class Cluster(NamedTuple):
     """The other nodes, as sources."""
 
     choose: ChooseSources
-    header_for: Callable[
-        [str], str
-    ]  # the value of the field that authenticates this node to the one with a name
+    # The value of the field that authenticates this node to the one with a name
+    header_for: Callable[[str], str]
     tls: ClientTls
     is_remote: Callable[[str], bool] = lambda _: False  # whether the node with a name is in another zone
     is_shielded: bool = False  # whether another zone is the shield
@@ -83,38 +82,25 @@ class _Attempt:
         self.task.add_done_callback(_discard)
 
 
+@dataclass(eq=False, repr=False)
 class Sources:
-    """The origins and other nodes.
+    """The origins and other nodes."""
 
-    Args:
-        origins: of all services.
-        counters: of the cache.
-        purges: of the cache.
-        cluster: None: only origins are asked.
-        remedies: learn how fills go, and say whom to ask first.
-        streams: say from which origin a live stream comes.
-    """
+    origins: Origins  # of all services
+    counters: CacheCounters
+    purges: PurgeLog
+    cluster: Cluster | None  # None: only origins are asked
+    remedies: Remedies  # learn how fills go, and say whom to ask first
+    _: KW_ONLY
+    streams: Streams  # say from which origin a live stream comes
 
-    def __init__(
-        self,
-        origins: Origins,
-        counters: CacheCounters,
-        purges: PurgeLog,
-        cluster: Cluster | None,
-        remedies: Remedies,
-        *,
-        streams: Streams,
-    ) -> None:
-        self.origins = origins
-        self.playlists = PlaylistFetcher(streams, origins.services)
-        self._streams = streams
-        self._counters = counters
-        self._cluster = cluster
-        self._remedies = remedies
+    def __post_init__(self) -> None:
+        self.playlists = PlaylistFetcher(self.streams, self.origins.services)
+        cluster = self.cluster
         self._peers = cluster and Peers(
-            origins, counters, purges, cluster.header_for, cluster.tls, is_lost=cluster.is_lost
+            self.origins, self.counters, self.purges, cluster.header_for, cluster.tls, is_lost=cluster.is_lost
         )
-        self._clock = origins.clock
+        self._clock = self.origins.clock
         self._healths: dict[str, SourceHealth] = {}  # by name of the service, as each has its own origins
         self._attempts: dict[str, list[_Attempt]] = {}  # of the fetches in flight, by target
 
@@ -134,8 +120,8 @@ class Sources:
             raise UpstreamError(Failure.OTHER_SERVICE)
         self.playlists.on_fill(origin, fetch)
         with self._attempting(fetch) as attempts, ExitStack() as turn:
-            await self._remedies.links.wait_for_turn(fetch, turn)
-            if not self._cluster:
+            await self.remedies.links.wait_for_turn(fetch, turn)
+            if not self.cluster:
                 return self._follow(fetch, origin, turn, ORIGIN, await self.playlists.fetch(origin, fetch))
             for patience_s in self._ask_next(fetch, origin, attempts):
                 if first := await self._first_response(attempts, patience_s):
@@ -171,7 +157,7 @@ class Sources:
         for_peers = fetch
         patience_s = health.patience_s + fetch.node_hold_s
         check_s = self.playlists.hold_s(origin, fetch)  # a second source would send the old version sooner
-        if self._remedies.links.is_congested(key.service.name):
+        if self.remedies.links.is_congested(key.service.name):
             patience_s += _CONGESTED_PATIENCE_S
         is_hedge = False  # whether the next source is asked because the last one is slow
         for source in self._choose(fetch, health):
@@ -201,12 +187,12 @@ class Sources:
 
     def _choose(self, fetch: Fetch, health: SourceHealth) -> Iterator[FillSource]:
         """The sources in order. While the shield is paused, it is the last one."""
-        assert self._cluster
+        assert self.cluster
         target = without_directives(fetch.key.target)
-        order = self._remedies.order(fetch.key)
+        order = self.remedies.order(fetch.key)
         failing = health.failing(self._clock())
         last = []
-        for source in self._cluster.choose(target, fetch.cdn_loop.caches, failing, order):
+        for source in self.cluster.choose(target, fetch.cdn_loop.caches, failing, order):
             if source.is_shield and not health.shield.admit(self._clock(), is_held=fetch.shield_hold_s > 0):
                 last.append(dataclasses.replace(source, is_extra=True))
             else:
@@ -221,7 +207,7 @@ class Sources:
             body.reading.add_done_callback(partial(self._on_body_end, fetch, response, turn.pop_all()))
         else:
             self._record_response(fetch, response)
-        self._remedies.links.watch(fetch, response, partial(self._other_way, fetch, origin, node))
+        self.remedies.links.watch(fetch, response, partial(self._other_way, fetch, origin, node))
         return response
 
     def _on_body_end(
@@ -254,18 +240,18 @@ class Sources:
         """Count a fill for outages. A failure that may be due to its URL counts only while no origin works."""
         key = fetch.key
         origin = self.origins.by_service.get(fetch.key.service.name)
-        if not failed or is_certain or (origin and origin.pool.is_down) or self._streams.is_evidence(fetch):
-            self._remedies.outages.on_fill(key.service.name, key.path, fetch.source.stream, failed=failed)
+        if not failed or is_certain or (origin and origin.pool.is_down) or self.streams.is_evidence(fetch):
+            self.remedies.outages.on_fill(key.service.name, key.path, fetch.source.stream, failed=failed)
 
     def _other_way(self, fetch: Fetch, origin: Origin, node: str) -> OtherWay | None:
         """What else could send the object that comes from a source. In the zone, its owner looks after that."""
-        if not (self._cluster and self._peers):
+        if not (self.cluster and self._peers):
             return None
-        is_remote = self._cluster.is_remote
+        is_remote = self.cluster.is_remote
         failing = self._health_of(fetch).failing(self._clock())
         if node != ORIGIN:
             return OtherWay(True, origin.fetch) if is_remote(node) and ORIGIN not in failing else None
-        sources = self._cluster.choose(fetch.key.target, fetch.cdn_loop.caches, failing, Order.DETOUR)
+        sources = self.cluster.choose(fetch.key.target, fetch.cdn_loop.caches, failing, Order.DETOUR)
         remote = next((source for source in sources if is_remote(source.node)), None)
         return OtherWay(False, partial(self._peers.fetch, source=remote)) if remote else None
 
@@ -274,8 +260,8 @@ class Sources:
         if self._is_cut_off(self._health_of(fetch)):
             return False
         *earlier, last = fetch.cdn_loop.caches or [""]
-        is_remote = self._cluster is not None and self._cluster.is_remote(last)
-        if is_remote and self._remedies.order(fetch.key) is Order.DETOUR:  # this zone needs help itself
+        is_remote = self.cluster is not None and self.cluster.is_remote(last)
+        if is_remote and self.remedies.order(fetch.key) is Order.DETOUR:  # this zone needs help itself
             return False
         for attempt in self._attempts.get(fetch.key.target, ()):
             node = attempt.source.node
@@ -347,7 +333,7 @@ class Sources:
         worse = [other for other in attempts[: attempts.index(attempt)] if other.is_worse and has_object]
         for other in worse:
             if other.running and other.source.node:
-                self._counters.peer_failed(Failure.SLOW.value)
+                self.counters.peer_failed(Failure.SLOW.value)
         self._judge_shield(attempt, worse)
         names = {other.source.node for other in worse}
         health.on_answer(attempt.source.node, now - attempt.started_at, names, now)
@@ -360,12 +346,12 @@ class Sources:
 
     def _judge_shield(self, attempt: _Attempt, worse: Sequence[_Attempt]) -> None:
         """Count whether the shield has delivered, and pause it if another source has overtaken it."""
-        assert self._cluster
+        assert self.cluster
         now = self._clock()
         shield = attempt.health.shield
-        self._counters.shield_bypasses += self._cluster.is_shielded and attempt.source.node == ORIGIN
+        self.counters.shield_bypasses += self.cluster.is_shielded and attempt.source.node == ORIGIN
         if attempt.source.is_shield:
-            self._counters.shield_fills += 1
+            self.counters.shield_fills += 1
             shield.on_answer(None if attempt.is_held else now - attempt.started_at)
         elif any(other.running and other.source.is_shield for other in worse):
             shield.on_overtaken(now)

@@ -8,6 +8,7 @@ variant, all nodes come to use the first of their paths in sort order.
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from itertools import takewhile
 from typing import NamedTuple
 
@@ -60,21 +61,15 @@ class _Listed(NamedTuple):
     is_alternative: bool = False  # by EXT-X-MEDIA
 
 
+@dataclass(eq=False, repr=False)
 class Streams:
-    """The streams that this node has seen. Each table has a bound.
+    """The streams that this node has seen. Each table has a bound."""
 
-    Args:
-        clock: the cache's.
-        wall: seconds since 1970.
-        revalidate: applies a soft purge at this node.
-    """
+    clock: Callable[[], float]  # the cache's
+    wall: Callable[[], float]  # seconds since 1970
+    revalidate: Callable[[Purge], None]  # applies a soft purge at this node
 
-    def __init__(
-        self, clock: Callable[[], float], wall: Callable[[], float], revalidate: Callable[[Purge], None]
-    ) -> None:
-        self._clock = clock
-        self.wall = wall
-        self.revalidate = revalidate
+    def __post_init__(self) -> None:
         self.names = TrackedDict[str, str](PATTERNS_MAX)  # by path of a playlist
         self.tracks = Tracks(self.name_of)
         self._is_auxiliary = BoundedDict[str, bool](PATTERNS_MAX)  # by path or target of a playlist
@@ -123,12 +118,12 @@ class Streams:
 
     def on_unaligned(self, stream: str, origin: str) -> None:
         """A playlist of a stream has other numbers at an origin."""
-        self._unaligned_at.put((stream, origin), self._clock())
+        self._unaligned_at.put((stream, origin), self.clock())
 
     def is_unaligned(self, stream: str, origin: str) -> bool:
         """Whether a playlist of a stream has lately had other numbers at an origin."""
         at = self._unaligned_at.get((stream, origin))
-        return at is not None and self._clock() - at < _IDLE_S
+        return at is not None and self.clock() - at < _IDLE_S
 
     def playlist_of(self, key: CacheKey) -> str:
         """The target of the playlist that leads to media or to a patch; empty if none is known."""
@@ -194,7 +189,7 @@ class Streams:
     def may_lack_timeline(self, stream: str) -> bool:
         """Whether a stream may be an MPD whose players compute its segments from the time."""
         watch = self._watches.get(stream)
-        timeline = watch.served.timeline if watch and self._clock() - watch.used_at <= _IDLE_S else None
+        timeline = watch.served.timeline if watch and self.clock() - watch.used_at <= _IDLE_S else None
         return timeline.is_live and timeline.end is None if timeline else not stream.endswith(".m3u8")
 
     def newest_target(self, watch: PlaylistWatch) -> str:
@@ -219,20 +214,20 @@ class Streams:
         if without_directives(key.target) == key.path:
             return True
         plain = self._watches.get(key.path)
-        now = self._clock()
+        now = self.clock()
         if plain and now - plain.used_at <= _IDLE_S and not is_moved:
             return False
         return self._restarts.begin(key.path, now)
 
     def revalidate_entry(self, stream: str) -> None:
         """The playlist with which viewers begin may list other renditions now."""
-        if self._entries.begin(stream, self._clock()):
+        if self._entries.begin(stream, self.clock()):
             self._revalidate_playlist(stream)
 
     def watch(self, key: CacheKey, *, is_individual: bool = False) -> PlaylistWatch:
         """The watch of a playlist that is being filled; for `is_individual` see `Fetch`."""
         target = without_directives(key.target)
-        now = self._clock()
+        now = self.clock()
         watch = self._watches.get(target)
         if watch is None or now - watch.used_at > _IDLE_S:
             watch = PlaylistWatch(key.path)
@@ -245,11 +240,11 @@ class Streams:
 
     def on_filled(self, key: CacheKey, response: UpstreamResponse) -> None:
         """The fill of a playlist has ended with a response of an origin or a node."""
-        at = self._clock() - (response.age_s or 0.0)
+        at = self.clock() - (response.age_s or 0.0)
         if response.stream:
             self.on_name(key.path, response.stream)
         if is_stale_copy(response):
-            self._on_not_served(key, Reason.FAILING, self._clock())
+            self._on_not_served(key, Reason.FAILING, self.clock())
         elif response.playlist and not (isinstance(response.playlist, Mpd) and response.playlist.is_patch):
             timeline = timeline_of(response.playlist)
             watch = self.watch(key)
@@ -268,9 +263,9 @@ class Streams:
     def on_failure(self, key: CacheKey, failure: Failure) -> None:
         """The fill of an object has failed."""
         if failure is Failure.NOT_YET:
-            self._on_not_served(key, Reason.FROZEN, self._clock())
+            self._on_not_served(key, Reason.FROZEN, self.clock())
         elif failure.is_servers_fault or failure.is_bad_content:
-            self._on_not_served(key, Reason.FAILING, self._clock())
+            self._on_not_served(key, Reason.FAILING, self.clock())
 
     def choice_of(self, stream: str) -> Choice | None:
         """What an operator has last chosen for a stream."""
@@ -284,12 +279,12 @@ class Streams:
     def move_of(self, stream: str) -> Move | None:
         """The move that is in force for a stream."""
         moved = self.moved.get(stream)
-        return moved.move if moved and self._clock() < moved.until else None
+        return moved.move if moved and self.clock() < moved.until else None
 
     def decide(self, watch: PlaylistWatch, origins: Sequence[str]) -> None:
         """Move the stream of a playlist or let it return, if its watch says so after a check; or renew its move."""
         stream = self.name_of(watch.path)
-        now = self._clock()
+        now = self.clock()
         before = self.move_of(stream)
         is_own = before is not None and self.moved[stream].is_own
         move = watch.decide(origins, before, now, self.wall(), is_own=is_own)
@@ -307,7 +302,7 @@ class Streams:
     def apply(self, stream: str, move: Move, for_s: float, *, is_own: bool) -> None:
         """Follow a move of this node or of another one."""
         before = self.move_of(stream)
-        self.follow(stream, moved := Moved(move, self._clock() + for_s, is_own))
+        self.follow(stream, moved := Moved(move, self.clock() + for_s, is_own))
         self.on_moved(stream, moved)
         if move.to and not move.aligned and not (before and before.to == move.to):
             # Their next versions tell which media to revalidate.
@@ -328,7 +323,7 @@ class Streams:
 
     def stuck(self) -> dict[str, tuple[str, Stuck]]:
         """The watched streams that do not advance, each with the playlist that has stopped first; in Unix time."""
-        now = self._clock()
+        now = self.clock()
         recent = (watch for watch in self._watches.values() if now - watch.used_at <= _IDLE_S)
         playlists = [(watch.path, stuck) for watch in recent if (stuck := watch.stuck())]
         found: dict[str, tuple[str, Stuck]] = {}
@@ -340,7 +335,7 @@ class Streams:
 
     def live(self) -> list[str]:
         """The streams whose live playlists were filled lately; at most `_LISTED_MAX`."""
-        since = self._clock() - _IDLE_S
+        since = self.clock() - _IDLE_S
         recent = takewhile(lambda watch: watch.used_at >= since, reversed(self._watches.values()))
         paths = (watch.path for watch in recent if watch.served.timeline and watch.served.timeline.is_live)
         return sorted(set(map(self.name_of, paths)))[:_LISTED_MAX]
@@ -359,7 +354,7 @@ class Streams:
 
     def _lead(self, table: BoundedDict[str, _Leader], names: Iterable[str], target: str, origin: str) -> None:
         """Let media come from the origin of a playlist, unless it is the video or audio of another one."""
-        new = _Leader(target, origin, self._clock())
+        new = _Leader(target, origin, self.clock())
         path = path_of(target)
         for name in names:
             old = table.get(name, new)

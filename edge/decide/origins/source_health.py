@@ -47,19 +47,17 @@ class _Delay:
             self.mean_s += (took_s - self.mean_s) / 8
 
 
+@dataclass(eq=False, repr=False)
 class ShieldHealth:
     """A circuit breaker for the whole shield zone, whose nodes share one link.
 
     It opens at the first slow answer. Finding out for each node that it is slow would use up the players' buffers.
-
-    Args:
-        config: for how long the shield is paused.
-        rng: for the jitter of pauses.
     """
 
-    def __init__(self, config: OriginConfig, rng: random.Random) -> None:
-        self._config = config
-        self._rng = rng
+    config: OriginConfig  # for how long the shield is paused
+    rng: random.Random  # for the jitter of pauses
+
+    def __post_init__(self) -> None:
         self._breaker = CircuitBreaker()
         self._delay = _Delay()
 
@@ -87,27 +85,23 @@ class ShieldHealth:
         """A source that was asked later has answered first."""
         self._breaker.on_abort()
         if self._breaker.may_try(now):
-            self._breaker.pause(now, self._config, self._rng)
+            self._breaker.pause(now, self.config, self.rng)
 
 
+@dataclass(eq=False, repr=False)
 class SourceHealth:
-    """The circuit breaker of each source, and when a second source is asked.
+    """The circuit breaker of each source, and when a second source is asked."""
 
-    Args:
-        config: when a source counts as failing, and for how long it is paused.
-        hedged_share: share of the fills that may ask a second source because the first is slow.
-        rng: for the jitter of pauses.
-    """
+    config: OriginConfig  # when a source counts as failing, and for how long it is paused
+    hedged_share: float  # share of the fills that may ask a second source because the first is slow
+    rng: random.Random  # for the jitter of pauses
 
-    def __init__(self, config: OriginConfig, hedged_share: float, rng: random.Random) -> None:
-        self._config = config
-        self._hedged_share = hedged_share
-        self._rng = rng
+    def __post_init__(self) -> None:
         self._breakers: dict[str, CircuitBreaker] = {}  # of sources that failed since they last answered
         self._hedges = TokenBucket(0.0, _HEDGES_BURST, now=0.0)  # grows with each fill, and not with time
         self._delay = _Delay()
         self._origin_rtt_s: float | None = None  # its fastest answer
-        self.shield = ShieldHealth(config, rng)
+        self.shield = ShieldHealth(self.config, self.rng)
 
     @property
     def patience_s(self) -> float:
@@ -136,18 +130,18 @@ class SourceHealth:
             worse: sources that were asked before, and failed or have not answered yet.
             now: seconds, monotonic.
         """
-        self._hedges.add(self._hedged_share)
+        self._hedges.add(self.hedged_share)
         self._breakers.pop(source, None)
         self._delay.add(took_s)
         if source == ORIGIN:  # the many hits of near nodes must not make a far origin look slow
             self._origin_rtt_s = min(took_s, RTT_MAX_S if self._origin_rtt_s is None else self._origin_rtt_s)
         for name in worse:
-            self._breaker(name).record_failure(now, self._config, self._rng)
+            self._breaker(name).record_failure(now, self.config, self.rng)
 
     def on_unreachable(self, node: str, now: float) -> None:
         """No connection to a node was possible, which is its own fault in any case."""
         if (breaker := self._breaker(node)).may_try(now) or breaker.trial_until > now:
-            breaker.pause(now, self._config, self._rng)
+            breaker.pause(now, self.config, self.rng)
 
     def on_no_result(self, source: str) -> None:
         """A request ended without telling whether the source works."""

@@ -359,19 +359,15 @@ def turn_s(view: ClusterView, zone: str) -> float:
     return TURN_S * min(before, _TURNS)
 
 
+@dataclass(eq=False, repr=False)
 class ReroutePlanner:
-    """The steps of one node.
+    """The steps of one node."""
 
-    Args:
-        zone: of the node.
-        shards: of content steering.
-        full_load: share of its capacity from which on a node gets no new viewers.
-    """
+    zone: str  # of the node
+    shards: int  # of content steering
+    full_load: float  # share of its capacity from which on a node gets no new viewers
 
-    def __init__(self, zone: str, shards: int, full_load: float) -> None:
-        self._zone = zone
-        self._groups = min(shards, GROUPS_MAX)
-        self._full_load = full_load
+    def __post_init__(self) -> None:
         self._due_since = dict[tuple[ZoneIsp, Reroute | None, Phase], float]()  # by state and next phase
 
     def plan(
@@ -389,14 +385,14 @@ class ReroutePlanner:
             return []
         current = dict(reroutes)
         choices = [*other_zones(view), *(CDN_PREFIX + name for name in cdns)]
-        seen = Situation(paths, bad, zone_loads(view, self._full_load), choices, current, now)
+        seen = Situation(paths, bad, zone_loads(view, self.full_load), choices, current, now)
         steps = []
         for reroute in planned:
             place = reroute.place
             if (place in current or len(current) < REROUTES_MAX) and (step := next_step(reroute, seen)):
                 key = (place, reroutes.get(place), step.phase)
                 since = self._due_since[key] = was_due.get(key, now)
-                if now >= since + _CONFIRM_S[step.phase] + turn_s(view, self._zone):
+                if now >= since + _CONFIRM_S[step.phase] + turn_s(view, self.zone):
                     left_at = int(now) if len(step.staying) < len(reroute.staying) else step.left_at
                     current[place] = replace(step, changed_at=int(now), left_at=left_at)
                     steps.append(current[place])
@@ -412,16 +408,16 @@ class ReroutePlanner:
         """The running reroutes from this zone, and a new one for each other bad path to it."""
         running = {place: reroute for place, reroute in reroutes.items() if reroute.phase is not Phase.ENDED}
         for (place, source), stats in paths.items():
-            if source == self._zone and place not in running and (place, source) in bad:
+            if source == self.zone and place not in running and (place, source) in bad:
                 ended = reroutes.get(place)
                 has_returned = ended and any(target.has_helped is not False for target in ended.targets)
                 running[place] = Reroute(
                     place,
                     source,
-                    self._groups,
+                    min(self.shards, GROUPS_MAX),
                     since=int(now),
                     changed_at=int(now),
                     poor_percent=round(100 * stats.poor_share),
                     relapses=ended.relapses + 1 if ended and has_returned else 0,
                 )
-        return [running[place] for place in sorted(running) if running[place].bad_zone == self._zone]
+        return [running[place] for place in sorted(running) if running[place].bad_zone == self.zone]

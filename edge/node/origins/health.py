@@ -8,6 +8,7 @@ import math
 import random
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any
 
 import aiohttp
@@ -27,59 +28,53 @@ _JITTER = 0.1
 _HEALTHY = range(200, 400)
 
 
+@dataclass(eq=False, repr=False)
 class OriginMonitor:
-    """The origins of one node.
+    """The origins of one node."""
 
-    Args:
-        upstreams: have the origins with their states.
-        config: of the health checks.
-        on_event: called when an origin goes up or down.
-    """
+    upstreams: Origins  # have the origins with their states
+    config: OriginConfig  # of the health checks
+    on_event: Callable[[GossipEvent], None]  # called when an origin goes up or down
 
-    def __init__(
-        self, upstreams: Origins, config: OriginConfig, on_event: Callable[[GossipEvent], None]
-    ) -> None:
-        self._upstreams = upstreams
-        self._config = config
-        self._on_event = on_event
+    def __post_init__(self) -> None:
         self._down: set[OriginState] = set()
 
     async def run(self) -> None:
         """Check and report until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._report())
-            group.create_task(self._check_all() if self._config.check_path else self._probe_untried())
+            group.create_task(self._check_all() if self.config.check_path else self._probe_untried())
 
     def status(self) -> list[dict[str, Any]]:
         """State and counters of each origin."""
         now = time.monotonic()
         return [
             self._origin_status(state, pool, now) | {"service": service}
-            for state, (service, pool) in self._upstreams.states.items()
+            for state, (service, pool) in self.upstreams.states.items()
         ]
 
     async def _report(self) -> None:
         while True:
             now = time.monotonic()
-            origins = self._upstreams.states
+            origins = self.upstreams.states
             self._down.intersection_update(origins)
             for state, (_, pool) in origins.items():
                 if (is_up := pool.is_up(state)) == (state in self._down):
                     self._down ^= {state}
                     text = f"origin {state.server.name} is {'up' if is_up else f'down: {_reason(state)}'}"
                     event_type = GossipEvent if is_up else UrgentEvent
-                    self._on_event(event_type("origin", state.server.name, text, now))
+                    self.on_event(event_type("origin", state.server.name, text, now))
             await asyncio.sleep(REPORT_EVERY_S)
 
     async def _probe_untried(self) -> None:
         while True:
             await asyncio.sleep(REPORT_EVERY_S)
-            for state, (service, _) in self._upstreams.states.items():
+            for state, (service, _) in self.upstreams.states.items():
                 if state.is_untried(time.monotonic()):
-                    self._upstreams.by_service[service].probe_if_due(state)
+                    self.upstreams.by_service[service].probe_if_due(state)
 
     async def _check_all(self) -> None:
-        timeout = aiohttp.ClientTimeout(total=self._config.check_timeout_s)
+        timeout = aiohttp.ClientTimeout(total=self.config.check_timeout_s)
         # A new connection for each check: an open one may lead to a server that has left this address.
         connector = aiohttp.TCPConnector(force_close=True)
         async with (
@@ -88,7 +83,7 @@ class OriginMonitor:
         ):
             checks: dict[OriginState, asyncio.Task[None]] = {}
             while True:  # services come and go
-                origins = self._upstreams.states
+                origins = self.upstreams.states
                 for state in [origin for origin in checks if origin not in origins]:
                     checks.pop(state).cancel()
                 for state, (service, pool) in origins.items():
@@ -100,17 +95,17 @@ class OriginMonitor:
         self, http: aiohttp.ClientSession, state: OriginState, service: str, pool: OriginPool
     ) -> None:
         while True:
-            origin = self._upstreams.by_service.get(service) or self._upstreams.by_service[""]
+            origin = self.upstreams.by_service.get(service) or self.upstreams.by_service[""]
             try:
                 is_healthy = await self._is_healthy(http, origin, state.server)
             except aiohttp.ClientError, TimeoutError, UpstreamError:
                 is_healthy = False
             pool.on_check(state, is_healthy, time.monotonic())
-            await asyncio.sleep(self._config.check_s * random.uniform(1 - _JITTER, 1 + _JITTER))
+            await asyncio.sleep(self.config.check_s * random.uniform(1 - _JITTER, 1 + _JITTER))
 
     async def _is_healthy(self, http: aiohttp.ClientSession, origin: Origin, server: OriginServer) -> bool:
         """Send one check. A bucket has no health page, so it passes if it accepts the keys."""
-        path = self._config.check_path
+        path = self.config.check_path
         bucket = origin.bucket_at(server)
         url = URL(server.url + path, encoded=True)
         headers = {"User-Agent": "edge", **origin.fields}

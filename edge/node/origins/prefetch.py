@@ -82,30 +82,24 @@ class _Unused(NamedTuple):
     job: Job
 
 
+@dataclass(eq=False, repr=False)
 class JobRunner:
-    """Runs the jobs of one node. Their fetches are not counted as viewers' requests.
+    """Runs the jobs of one node. Their fetches are not counted as viewers' requests."""
 
-    Args:
-        config: all settings.
-        cache: fetches the objects.
-        backend: knows which ones are stored.
-        is_behind: see `SessionRate`.
-    """
+    config: Config  # all settings
+    cache: NodeCache  # fetches the objects
+    backend: Backend  # knows which ones are stored
+    is_behind: Callable[[], bool]  # see `SessionRate`
 
-    def __init__(
-        self, config: Config, cache: NodeCache, backend: Backend, is_behind: Callable[[], bool]
-    ) -> None:
-        settings = config.prewarm
-        self._cache = cache
-        self._backend = backend
-        self._is_behind = is_behind
+    def __post_init__(self) -> None:
+        settings = self.config.prewarm
         self._limits = {
             is_announced: _Limits(
                 ByteBudget(settings.kbps * 1000 / 8), asyncio.Semaphore(settings.concurrency)
             )
             for is_announced in (True, False)
         }
-        self._unused_max_bytes = settings.store_share * config.cache.memory_bytes
+        self._unused_max_bytes = settings.store_share * self.config.cache.memory_bytes
         self._retry_at = BoundedDict[str, float](_FAILED_MAX)
         self.unused = BoundedDict[str, _Unused](QUEUE_MAX)  # fetched segments without a request
         self.counters = PrewarmCounters()
@@ -174,15 +168,15 @@ class JobRunner:
     async def _fetch_in_turn(self, job: Job, path: str, limits: _Limits, ttl_min_s: float) -> PrewarmResult:
         # A playlist that waited for segments would expire meanwhile.
         is_urgent = kind_of(path) is Kind.PLAYLIST and not job.is_announced
-        key = self._cache.services.key_of(path)
+        key = self.cache.services.key_of(path)
         has_waited = False
         while True:
             async with nullcontext() if is_urgent else limits.fetches:
                 if time.monotonic() >= job.until:
                     return PrewarmResult(0, reason="too_late")
                 limit = self._reached_limit(job, limits)
-                if not limit and not self._cache.remedies.spares_origin(key):
-                    result = await self._cache.prewarm(path, PrewarmOptions(job.keeps_fresh, ttl_min_s))
+                if not limit and not self.cache.remedies.spares_origin(key):
+                    result = await self.cache.prewarm(path, PrewarmOptions(job.keeps_fresh, ttl_min_s))
                     limits.budget.spend(result.filled_bytes)
                     self._count(job, path, result)
                     return result
@@ -192,7 +186,7 @@ class JobRunner:
             await asyncio.sleep(_LIMIT_WAIT_S)
 
     def _is_wanted(self, job: Job, path: str) -> bool:
-        services = self._cache.services
+        services = self.cache.services
         if not services.text_of(path):
             return False
         if job.is_announced:
@@ -200,11 +194,11 @@ class JobRunner:
         key = services.key_of(path)
         if job.keeps_fresh and key.service.forward_headers:
             return False  # without them, the origin may refuse a playlist that viewers get
-        is_stored = not job.keeps_fresh and key.kind in MEDIA and self._backend.holds(path)
+        is_stored = not job.keeps_fresh and key.kind in MEDIA and self.backend.holds(path)
         return key.service.prewarm and not (is_stored or self.has_failed(path))
 
     def _reached_limit(self, job: Job, limits: _Limits) -> str:
-        if self._is_behind():
+        if self.is_behind():
             return "busy"
         if not limits.budget.has_bytes(time.monotonic()):
             return "budget"

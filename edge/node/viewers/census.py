@@ -10,6 +10,7 @@ import random
 import secrets
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import NamedTuple
 from urllib.parse import quote, unquote
 
@@ -49,31 +50,18 @@ class _Result(NamedTuple):
     own: Part | None  # of the node that has asked; None: its counts were late
 
 
+@dataclass(eq=False, repr=False)
 class CensusTaker:
-    """Asks and answers.
+    """Asks and answers."""
 
-    Args:
-        gossip: has the state of the cluster, and its clock.
-        queries: asks the other members.
-        traffic: counts bytes.
-        meter: counts the viewers of this process.
-        front: counts those of other processes, if there is one.
-    """
+    gossip: GossipNode  # has the state of the cluster, and its clock
+    queries: MemberQueries  # asks the other members
+    traffic: Traffic  # counts bytes
+    meter: HealthMeter  # counts the viewers of this process
+    front: FrontCache | None  # counts those of other processes, if there is one
 
-    def __init__(
-        self,
-        gossip: GossipNode,
-        queries: MemberQueries,
-        traffic: Traffic,
-        meter: HealthMeter,
-        front: FrontCache | None,
-    ) -> None:
-        self._gossip = gossip
-        self._queries = queries
-        self._traffic = traffic
-        self._meter = meter
-        self._front = front
-        self._name = gossip.member.name
+    def __post_init__(self) -> None:
+        self._name = self.gossip.member.name
         self.cluster = Census()
         self.own = Part()
         self.on_usage: Callable[[Usage], None] = lambda _: None
@@ -85,26 +73,26 @@ class CensusTaker:
         self._collecting = asyncio.Lock()
         self._collected_in = -1  # the number of an interval
         self._collected = (Census(), dict[str, Part]())
-        queries.handlers[_RESULT] = lambda name: self._result_for(unquote(name))
-        queries.handlers[_COUNTS] = lambda numbers: self._count(Selection(*map(int, numbers.split(","))))
+        self.queries.handlers[_RESULT] = lambda name: self._result_for(unquote(name))
+        self.queries.handlers[_COUNTS] = lambda numbers: self._count(Selection(*map(int, numbers.split(","))))
 
     @property
     def replaces_gossip(self) -> bool:
         """Whether `cluster` has the better totals. Gossip is newer, and as good with one node or very many."""
-        return len(self.cluster.counted) > 1 and interval_s(self._gossip.view()) == EVERY_S
+        return len(self.cluster.counted) > 1 and interval_s(self.gossip.view()) == EVERY_S
 
     @property
     def watching(self) -> int:
         """The viewers of the cluster."""
         if self.replaces_gossip:
             return self.cluster.watching
-        return sum(node.load.value.streams for node in self._gossip.view().alive if node.load)
+        return sum(node.load.value.streams for node in self.gossip.view().alive if node.load)
 
     async def run(self) -> None:
         """Take a census in each interval until cancelled."""
         turn = random.random()  # many nodes must not ask at once
         while True:
-            every_s = interval_s(self._gossip.view())
+            every_s = interval_s(self.gossip.view())
             offset_s = _CLOCK_ERROR_S + turn * (every_s - EVERY_S)
             await asyncio.sleep(every_s - self._wall_s() % every_s + offset_s)
             await self._update(every_s)
@@ -112,13 +100,13 @@ class CensusTaker:
     def report_usage(self) -> None:
         """Give `on_usage` what viewers have watched since the last call."""
         now = time.monotonic()
-        start_s = self._gossip.wall_s(self._reported_at)
+        start_s = self.gossip.wall_s(self._reported_at)
         self._reported_at = now
-        self.on_usage(Usage(start_s, self._gossip.wall_s(now), self.own.watching, self._traffic.sent.take()))
+        self.on_usage(Usage(start_s, self.gossip.wall_s(now), self.own.watching, self.traffic.sent.take()))
 
     async def _update(self, every_s: float) -> None:
         result = await self._ask(every_s + 1)
-        view = self._gossip.view()
+        view = self.gossip.view()
         self._set_cluster(result.census if result else add_up(view, {self._name: self.own}))
         if result and result.own:
             self._missed = 0
@@ -127,13 +115,13 @@ class CensusTaker:
             self._missed += 1
         if self._missed > _MISSED_MAX:
             counts = {self._name: await self._count(Selection())}
-            self._set_own(divide(counts, self._traffic.viewers.share)[self._name])
+            self._set_own(divide(counts, self.traffic.viewers.share)[self._name])
 
     async def _ask(self, timeout_s: float) -> _Result | None:
-        nodes = counted_nodes(self._gossip.view())
+        nodes = counted_nodes(self.gossip.view())
         if not nodes or nodes[0].name == self._name:
             return await self._result_for(self._name)
-        answers = await self._queries.ask(nodes[:1], _RESULT, quote(self._name), _Result, timeout_s)
+        answers = await self.queries.ask(nodes[:1], _RESULT, quote(self._name), _Result, timeout_s)
         return answers.get(nodes[0].name)
 
     def _set_cluster(self, census: Census) -> None:
@@ -157,7 +145,7 @@ class CensusTaker:
         self._own_at = now
 
     async def _result_for(self, node: str) -> _Result:
-        interval = int(self._wall_s() // interval_s(self._gossip.view()))
+        interval = int(self._wall_s() // interval_s(self.gossip.view()))
         async with self._collecting:
             if interval != self._collected_in:
                 self._collected = await self._collect()
@@ -166,23 +154,23 @@ class CensusTaker:
         return _Result(census, parts.get(node))
 
     async def _collect(self) -> tuple[Census, dict[str, Part]]:
-        view = self._gossip.view()
+        view = self.gossip.view()
         nodes = counted_nodes(view)
         others = [node for node in nodes if node.name != self._name]
         selection = select(nodes, self._secret) if others else Selection()
         numbers = ",".join(map(str, selection))
         own, answers = await asyncio.gather(
             self._count(selection),
-            self._queries.ask(others, _COUNTS, numbers, ViewerCounts, _TIMEOUT_SHARE * interval_s(view)),
+            self.queries.ask(others, _COUNTS, numbers, ViewerCounts, _TIMEOUT_SHARE * interval_s(view)),
         )
-        parts = divide({self._name: own} | answers, self._traffic.viewers.share)
-        return add_up(self._gossip.view(), parts), parts
+        parts = divide({self._name: own} | answers, self.traffic.viewers.share)
+        return add_up(self.gossip.view(), parts), parts
 
     async def _count(self, selection: Selection) -> ViewerCounts:
         """The viewers of all processes of this node."""
-        counts = await self._front.count_viewers(selection) if self._front else []
-        counts.append(self._meter.count(selection, time.monotonic()))
+        counts = await self.front.count_viewers(selection) if self.front else []
+        counts.append(self.meter.count(selection, time.monotonic()))
         return ViewerCounts(*map(Count.merge, zip(*counts, strict=True)))
 
     def _wall_s(self) -> float:
-        return self._gossip.wall_s(time.monotonic())
+        return self.gossip.wall_s(time.monotonic())

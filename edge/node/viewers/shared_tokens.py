@@ -4,6 +4,7 @@ import asyncio
 import time
 import zlib
 from collections.abc import Awaitable, Callable, Collection
+from dataclasses import dataclass
 from typing import Any
 
 from edge.node.member_queries import MemberQueries
@@ -19,31 +20,21 @@ _ROUND_S = 3.0
 _REUSED_S = 1.0  # the result of a search, because it makes every node work
 
 
+@dataclass(eq=False, repr=False)
 class SharedTokens:
-    """Searches the cluster.
+    """Searches the cluster."""
 
-    Args:
-        view: the current state of the cluster.
-        queries: asks the other members.
-        local: `TokenUse.addresses` of all processes of this node.
-        revocations: of this node.
-    """
+    view: Callable[[], ClusterView]  # the current state of the cluster
+    queries: MemberQueries  # asks the other members
+    # `TokenUse.addresses` of all processes of this node
+    local: Callable[[Collection[str]], Awaitable[Addresses]]
+    revocations: Revocations  # of this node
 
-    def __init__(
-        self,
-        view: Callable[[], ClusterView],
-        queries: MemberQueries,
-        local: Callable[[Collection[str]], Awaitable[Addresses]],
-        revocations: Revocations,
-    ) -> None:
-        self._view = view
-        self._queries = queries
-        self._local = local
-        self._revocations = revocations
+    def __post_init__(self) -> None:
         self._lock = asyncio.Lock()
         self._found: dict[str, Addresses] = {}  # by node
         self._found_at = float("-inf")
-        queries.handlers[_QUESTION] = self._own_use
+        self.queries.handlers[_QUESTION] = self._own_use
 
     async def search(self, addresses_min: int) -> dict[str, Any]:
         """The tokens that were used from at least so many addresses lately, those with the most first."""
@@ -55,13 +46,13 @@ class SharedTokens:
                 self._found = found
                 self._found_at = time.monotonic()
         found = self._found
-        view = self._view()
+        view = self.view()
         tokens = [
             {
                 "id": token_id,
                 "addresses": len(addresses),
                 "nodes": sum(token_id in part for part in found.values()),
-                "revoked": token_id in self._revocations,
+                "revoked": token_id in self.revocations,
             }
             for token_id, addresses in merge_addresses(found.values()).items()
             if len(addresses) >= addresses_min
@@ -73,13 +64,13 @@ class SharedTokens:
         ids = ".".join(("ids", *token_ids))
         own, others = await asyncio.gather(
             self._own_use(ids),
-            self._queries.ask(self._queries.others(), _QUESTION, ids, dict[Id, list[str]], _ROUND_S),
+            self.queries.ask(self.queries.others(), _QUESTION, ids, dict[Id, list[str]], _ROUND_S),
         )
-        return others | {self._view().self_name: own}
+        return others | {self.view().self_name: own}
 
     async def _own_use(self, ids: str) -> Addresses:
         """This node's part of a round. It has checksums in place of addresses."""
-        found = await self._local(ids.split(".")[1 : CANDIDATES_MAX + 1])
+        found = await self.local(ids.split(".")[1 : CANDIDATES_MAX + 1])
         return merge_addresses(
             [{token_id: map(_checksum, addresses) for token_id, addresses in found.items()}]
         )

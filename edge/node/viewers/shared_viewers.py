@@ -7,6 +7,7 @@ import asyncio
 import hmac
 import math
 import time
+from dataclasses import dataclass
 from typing import Annotated, NamedTuple
 
 import msgspec
@@ -41,35 +42,22 @@ class _Known(NamedTuple):
     own_before: ViewerSample  # this node's sample of the round before
 
 
+@dataclass(eq=False, repr=False)
 class SharedViewers:
-    """Compares this node's viewers with those of the others.
+    """Compares this node's viewers with those of the others."""
 
-    Args:
-        gossip: has the state of the cluster, and its keys.
-        queries: asks the other members.
-        traffic: counts viewers.
-        overload: has the bitrate caps.
-        front: counts viewers too, if there is one.
-    """
+    gossip: GossipNode  # has the state of the cluster, and its keys
+    queries: MemberQueries  # asks the other members
+    traffic: Traffic  # counts viewers
+    overload: Overload  # has the bitrate caps
+    front: FrontCache | None  # counts viewers too, if there is one
 
-    def __init__(
-        self,
-        gossip: GossipNode,
-        queries: MemberQueries,
-        traffic: Traffic,
-        overload: Overload,
-        front: FrontCache | None,
-    ) -> None:
-        self._gossip = gossip
-        self._queries = queries
-        self._traffic = traffic
-        self._overload = overload
-        self._front = front
+    def __post_init__(self) -> None:
         self.share = 1.0  # for how much each viewer counts here
         self._sample = ViewerSample()
         self._known: dict[str, _Known] = {}  # by node
         self._asked_at: dict[str, float] = {}
-        queries.handlers[_QUESTION] = self._answer
+        self.queries.handlers[_QUESTION] = self._answer
 
     async def run(self) -> None:
         """Compare every `EVERY_S` until cancelled."""
@@ -81,12 +69,12 @@ class SharedViewers:
         now = time.monotonic()
         self._take_sample()
         others = [
-            node for node in sharing_address(self._gossip.view()) if node.load and node.load.value.streams
+            node for node in sharing_address(self.gossip.view()) if node.load and node.load.value.streams
         ]
         self._asked_at = {node.name: self._asked_at.get(node.name, -math.inf) for node in others}
         asked = sorted(others, key=lambda node: self._asked_at[node.name])[:ASKED_MAX] if self._sample else []
         self._asked_at |= dict.fromkeys((node.name for node in asked), now)
-        answers = await self._queries.ask(asked, _QUESTION, "", _Answer, _ANSWER_S)
+        answers = await self.queries.ask(asked, _QUESTION, "", _Answer, _ANSWER_S)
         oldest = now - _KEPT_S
         self._known = {
             name: sample
@@ -104,16 +92,16 @@ class SharedViewers:
             for sample in known
             if sample.answer.cap_kbps and self.share < _SPREAD_SHARE
         ]
-        self._overload.caps.set_for_node(CapReason.SHARED, min(caps, default=None))
+        self.overload.caps.set_for_node(CapReason.SHARED, min(caps, default=None))
 
     def _take_sample(self) -> None:
         """Give the share to all processes that count viewers, and merge their samples."""
-        key = min(self._gossip.keys.ring.keys)  # it changes at most once in a rotation
+        key = min(self.gossip.keys.ring.keys)  # it changes at most once in a rotation
         sampling = Sampling(self.share, int.from_bytes(hmac.digest(key, b"samples of viewers", "sha256")[:4]))
-        merged = self._traffic.sample_viewers(sampling, time.monotonic())
-        for sample in self._front.sample_viewers(sampling) if self._front else ():
+        merged = self.traffic.sample_viewers(sampling, time.monotonic())
+        for sample in self.front.sample_viewers(sampling) if self.front else ():
             merged |= sample
         self._sample = dict(sorted(merged.items())[:SAMPLE_SIZE])
 
     async def _answer(self, _: str) -> _Answer:
-        return _Answer(list(self._sample), self._overload.policy.cap_kbps)
+        return _Answer(list(self._sample), self.overload.policy.cap_kbps)

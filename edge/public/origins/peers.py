@@ -4,7 +4,7 @@ import hmac
 import secrets
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
-from dataclasses import replace
+from dataclasses import KW_ONLY, dataclass, replace
 from typing import Protocol
 from urllib.parse import urlsplit
 
@@ -29,49 +29,36 @@ class Rings(Protocol):
         """The same, with one first that the node with this name has."""
 
 
+@dataclass(eq=False, repr=False)
 class PeerAuth:
-    """Authenticates HTTP requests between nodes with the cluster's keys.
+    """Authenticates HTTP requests between nodes with the cluster's keys."""
 
-    Args:
-        name: of this node.
-        cluster: name of the cluster.
-        keys: the cluster's keys, and which of them each node has.
-        view: the current state of the cluster.
-        wall: the cluster's time, seconds since 1970.
-        own_field: the `peer_auth.HEADER` of this node's requests to itself, if another process has chosen it.
-    """
+    name: str  # of this node
+    cluster: str  # name of the cluster
+    keys: Rings  # the cluster's keys, and which of them each node has
+    view: Callable[[], ClusterView]  # the current state of the cluster
+    wall: Callable[[], float] = time.time  # the cluster's time, seconds since 1970
+    _: KW_ONLY
+    # The `peer_auth.HEADER` of this node's requests to itself, if another process has chosen it
+    own_field: str = ""
 
-    def __init__(
-        self,
-        name: str,
-        cluster: str,
-        keys: Rings,
-        view: Callable[[], ClusterView],
-        wall: Callable[[], float] = time.time,
-        *,
-        own_field: str = "",
-    ) -> None:
-        self.own_field = own_field or secrets.token_hex(16)  # secret also in a cluster without keys
-        self._wall = wall
-        self._name = name
-        self._cluster = cluster
-        self._keys = keys
-        self._view = view
+    def __post_init__(self) -> None:
+        self.own_field = self.own_field or secrets.token_hex(16)  # secret also in a cluster without keys
 
     def header_for(self, target: str) -> str:
         """The value of the `peer_auth.HEADER` field in a request to the node `target`."""
         return peer_auth.create_header(
-            self._keys.ring_for(target), self._cluster, self._name, target, self._wall()
+            self.keys.ring_for(target), self.cluster, self.name, target, self.wall()
         )
 
     def sign_answer(self, question: str, target: str, body: bytes) -> str:
         """The value of the field in the response to a request for `target`, which had the value `question`."""
-        key = self._keys.ring_for(question.partition(";")[0]).keys[0]
+        key = self.keys.ring_for(question.partition(";")[0]).keys[0]
         return peer_auth.sign_answer(key, question, target, body)
 
     def is_answer(self, field: str, question: str, target: str, body: bytes) -> bool:
         """Whether the field of a response is from `sign_answer` at another node."""
-        valid = (peer_auth.sign_answer(key, question, target, body) for key in self._keys.ring.keys)
+        valid = (peer_auth.sign_answer(key, question, target, body) for key in self.keys.ring.keys)
         return field.isascii() and any(hmac.compare_digest(expected, field) for expected in valid)
 
     def is_peer(self, field: str, address: str) -> bool:
@@ -81,35 +68,26 @@ class PeerAuth:
         """
         if field.isascii() and hmac.compare_digest(field, self.own_field):
             return True
-        ring = self._keys.ring
-        source = peer_auth.verify_header(field, ring, self._cluster, self._name, self._wall())
+        ring = self.keys.ring
+        source = peer_auth.verify_header(field, ring, self.cluster, self.name, self.wall())
         if ring.secret or not source:
             return source != ""
-        view = self._view()
+        view = self.view()
         own_hosts = (urlsplit(node.member.public).hostname for node in view.nodes)
-        is_member = source != self._name and view.node(source) is not None
+        is_member = source != self.name and view.node(source) is not None
         return is_member and (is_loopback(address) or address in own_hosts)
 
 
+@dataclass(eq=False, repr=False)
 class FillSources:
-    """Chooses the nodes from which a missing object is requested.
+    """Chooses the nodes from which a missing object is requested."""
 
-    Args:
-        view: the current state of the cluster.
-        shield_zone: the zone that fetches for all others; empty: none.
-        clock: seconds, monotonic.
-    """
+    view: Callable[[], ClusterView]  # the current state of the cluster
+    shield_zone: str = ""  # the zone that fetches for all others; empty: none
+    clock: Callable[[], float] = time.monotonic  # seconds, monotonic
 
-    def __init__(
-        self,
-        view: Callable[[], ClusterView],
-        shield_zone: str = "",
-        clock: Callable[[], float] = time.monotonic,
-    ) -> None:
-        self._shield_zone = shield_zone
-        self._current_view = view
+    def __post_init__(self) -> None:
         self._cached_view: tuple[float, ClusterView] | None = None  # with the time at which it expires
-        self._clock = clock
 
     def __call__(
         self,
@@ -127,38 +105,38 @@ class FillSources:
             order: whom to ask before the origin.
         """
         asked = set()
-        view = without_failing(self._view(), failing)
-        for source in fill_sources(view, path, hops, order=order, shield_zone=self._shield_zone):
+        view = without_failing(self._recent_view(), failing)
+        for source in fill_sources(view, path, hops, order=order, shield_zone=self.shield_zone):
             asked.add(source.node)
             yield source
         if failing:  # they may still be better than nothing
-            for source in fill_sources(self._view(), path, hops, shield_zone=self._shield_zone):
+            for source in fill_sources(self._recent_view(), path, hops, shield_zone=self.shield_zone):
                 if source.node not in asked:
                     yield replace(source, is_extra=True)
 
     def as_cluster(self, zone: str, auth: PeerAuth, tls: ClientTls) -> Cluster:
         """What the cache of a node in `zone` needs to ask other nodes."""
-        is_shielded = self._shield_zone not in ("", zone)
+        is_shielded = self.shield_zone not in ("", zone)
         return Cluster(
             self, auth.header_for, tls, self.is_remote, is_shielded=is_shielded, is_lost=self.is_lost
         )
 
     def is_lost(self, name: str) -> bool:
         """Whether a node is suspect or unreachable. One that has left still finishes its responses."""
-        node = self._view().node(name)
+        node = self._recent_view().node(name)
         return node is not None and not node.alive and node.member.status is not Status.LEFT
 
     def is_remote(self, name: str) -> bool:
         """Whether a name is that of a node in another zone."""
-        view = self._view()
+        view = self._recent_view()
         me = view.node(view.self_name)
         other = view.node(name)
         return me is not None and other is not None and me.member.zone != other.member.zone
 
-    def _view(self) -> ClusterView:
+    def _recent_view(self) -> ClusterView:
         """The cluster as it was at most `ClusterView.max_age_s` ago."""
-        now = self._clock()
+        now = self.clock()
         if self._cached_view is None or now >= self._cached_view[0]:
-            view = self._current_view()
+            view = self.view()
             self._cached_view = (now + view.max_age_s, view)
         return self._cached_view[1]

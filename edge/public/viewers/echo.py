@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Callable
+from dataclasses import dataclass
 
 import msgspec
 from multidict import CIMultiDict
@@ -36,36 +37,27 @@ class Echo(msgspec.Struct, frozen=True):
     congestion_control: str = ""  # of the TCP connection from `address`; empty if it is unknown
 
 
+@dataclass(eq=False, repr=False)
 class EchoApi:
-    """Answers requests for `ECHO_PATH`.
+    """Answers requests for `ECHO_PATH`."""
 
-    Args:
-        member: this node.
-        wall: seconds since 1970.
-        address_header: the one that counts from trusted proxies.
-        country_of: an address.
-    """
-
-    def __init__(
-        self, member: Member, wall: Callable[[], float], address_header: str, country_of: Callable[[str], str]
-    ) -> None:
-        self._member = member
-        self._wall = wall
-        self._address_header = address_header
-        self._country_of = country_of
+    member: Member  # this node
+    wall: Callable[[], float]  # seconds since 1970
+    address_header: str  # the header in which trusted proxies name the viewer
+    country_of: Callable[[str], str]  # finds the country of an address
 
     def answer(self, request: Request) -> Response:
         """The response. It has no CORS headers, so that pages cannot use it to locate their visitors."""
-        header = self._address_header
+        header = self.address_header
         is_read = request.is_proxied and header in request.headers
         named = forwarded_addresses(header, joined_field(request.headers, header)) if is_read else []
         echo = Echo(
-            node=self._member.name,
-            zone_address=self._member.zone_url,
-            time=round(self._wall(), 3),
+            node=self.member.name,
+            zone_address=self.member.zone_url,
+            time=round(self.wall(), 3),
             address=request.address.encode(errors="replace").decode(),
             scheme=request.scheme,
-            country=self._country_of(request.address),
+            country=self.country_of(request.address),
             from_trusted_proxy=request.is_proxied,
             address_is_proxy=bool(named) and named[0] != request.address,
             congestion_control="" if request.is_proxied else _congestion_control(request),

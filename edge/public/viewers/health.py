@@ -61,21 +61,16 @@ class _Numbers:
     advanced_at: float
 
 
+@dataclass(eq=False, repr=False)
 class HealthMeter:
-    """Follows sessions and refusals.
+    """Follows sessions and refusals."""
 
-    Args:
-        viewers: counts the viewers of this process. A session is followed for as long as it counts there.
-        locator: finds their places.
-        durations: returns `LiveStreams.durations` of the whole node.
-    """
+    # Counts the viewers of this process. A session is followed for as long as it counts there.
+    viewers: Viewers
+    locator: Locator  # finds their places
+    durations: Callable[[], Mapping[str, float]]  # returns `LiveStreams.durations` of the whole node
 
-    def __init__(
-        self, viewers: Viewers, locator: Locator, durations: Callable[[], Mapping[str, float]]
-    ) -> None:
-        self._viewers = viewers
-        self._locator = locator
-        self._durations = durations
+    def __post_init__(self) -> None:
         self._refused = RefusedViewers()
         self._sessions: dict[str, SessionHealth] = {}  # by viewer
         self._goodputs: dict[str, Goodput] = {}  # by viewer, if its zone is known; they outlast a silence
@@ -118,15 +113,15 @@ class HealthMeter:
         is_token = refusal not in (FULL, DEGRADED, *PLACE_REASONS)
         reason = f"token_{refusal}" if is_token else "unknown_country" if refusal == UNKNOWN else refusal
         refused = Refusal(address, client_name(address, user_agent), reason)
-        self._refused.add(viewer, refused, now, has_played=self._viewers.has_played(viewer))
+        self._refused.add(viewer, refused, now, has_played=self.viewers.has_played(viewer))
 
     def count(self, selection: Selection, now: float) -> ViewerCounts:
         """Count the watching and the refused viewers, for the census."""
-        return ViewerCounts(self._viewers.by_stream(selection, now), self._refused.count(selection, now))
+        return ViewerCounts(self.viewers.by_stream(selection, now), self._refused.count(selection, now))
 
     def survey(self, is_stuck: Callable[[str], bool], now: float) -> Survey:
         """How the viewers are. `is_stuck` says whether the stream of a playlist is."""
-        viewers = self._viewers
+        viewers = self.viewers
         weights = dict[tuple[str, str, State], float]()
         self._sessions = {
             name: session for name, session in self._sessions.items() if viewers.is_active(name, now)
@@ -157,7 +152,7 @@ class HealthMeter:
 
     def _samples(self, viewers: Mapping[str, State], now: float) -> Iterator[tuple[NetworkPath, PathStats]]:
         """For each address, the first of these viewers that can be measured."""
-        share = self._viewers.share
+        share = self.viewers.share
         networks = set[str]()
         for viewer, state in viewers.items():
             goodput = self._goodputs[viewer]
@@ -169,9 +164,9 @@ class HealthMeter:
             yield NetworkPath(self._sessions[viewer].place, ""), sample
 
     def _begin(self, viewer: str, request: Finished, now: float) -> SessionHealth | None:
-        if not self._viewers.is_active(viewer, now):
+        if not self.viewers.is_active(viewer, now):
             return None
-        place = self._locator.place_of_address(request.address)
+        place = self.locator.place_of_address(request.address)
         self._sessions[viewer] = SessionHealth((place.zone, place.isp))
         if place.zone and viewer not in self._goodputs:
             self._goodputs[viewer] = Goodput(client_network(request.address), now)
@@ -185,7 +180,7 @@ class HealthMeter:
     def _segment(self, target: str, sent_at: float | None = None) -> Segment | None:
         """What live playlists say of a segment; None if nothing. The number of one that was sent is noted."""
         pattern, number, folder = _names_of(target)
-        durations = self._durations()
+        durations = self.durations()
         if 0 < (duration_s := duration_of(pattern, durations)) < ENDED:
             return Segment(
                 pattern, duration_s, number, 1 if sent_at is None else self._step(pattern, number, sent_at)
@@ -205,7 +200,7 @@ class HealthMeter:
         return seen.step or 1
 
     def _state(self, session: SessionHealth, now: float, *, is_stream_stuck: bool) -> State:
-        duration_s = duration_of(session.track, self._durations())
+        duration_s = duration_of(session.track, self.durations())
         if duration_s == ENDED:
             return State.ENDED
         # A player that starts again fills its buffer with segments that it has played.

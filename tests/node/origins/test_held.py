@@ -97,7 +97,7 @@ async def test_nodes_that_disagree_on_the_owner_do_not_wait_for_each_other(pair,
     nodes = (pair.near, pair.owner)
     for node, other in (nodes, nodes[::-1]):
         sources = node.cache._sources
-        sources._cluster = sources._cluster._replace(choose=partial(_sources_with_wrong_owner, other))
+        sources.cluster = sources.cluster._replace(choose=partial(_sources_with_wrong_owner, other))
     origin.serve(pair.next, b"eight", LATER)
     asking = (Viewer(http, node.member.public).get(pair.next) for node in nodes for _ in range(VIEWERS))
     async with asyncio.timeout(3.5):  # the timeout of requests between nodes is four seconds
