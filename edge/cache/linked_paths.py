@@ -68,9 +68,12 @@ def _media_uris(playlist: MediaPlaylist, *, only_lowest: bool) -> list[str]:
     segments = [segment for segment in _start_segments(playlist) if not segment.is_gap]
     if not only_lowest:
         return [media.uri for media in playlist.init_sections + tuple(segments)]
+    # A player needs the initialization section of the place where it starts:
+    # the beginning of a recording, or the end of a live playlist.
     inits = playlist.init_sections[:1] if playlist.ended else playlist.init_sections[-1:]
     if playlist.parts or playlist.preload_hints:  # players begin with parts
         segments = []
+    # For a range of bytes, the whole file would be fetched.
     return [media.uri for media in inits + tuple(segments) if not media.byte_range]
 
 

@@ -81,10 +81,11 @@ def _live_part(path: str, playlist: MediaPlaylist) -> dict[str, float]:
         pattern, number = split_listed(linked_target(path, segment.uri))
         live_from[pattern] = min(number, live_from.get(pattern, math.inf))
         left_s -= segment.duration_s
-    if left_s > 0 and "?" in path and playlist.target_duration_s:  # others may have a longer window
-        return {
-            pattern: number - left_s // playlist.target_duration_s for pattern, number in live_from.items()
-        }
+    # A query may select a short window, such as the last 20 s, while viewers with another query get more of the same
+    # segments. So the numbers that would fill the rest of `LIVE_EDGE_S` count as live too.
+    if left_s > 0 and "?" in path and playlist.target_duration_s:
+        unlisted = left_s // playlist.target_duration_s
+        return {pattern: number - unlisted for pattern, number in live_from.items()}
     return live_from
 
 

@@ -316,7 +316,7 @@ class Origin:
         failure = error.failure if isinstance(error, UpstreamError) else None
         is_late = failure is Failure.TIMEOUT and allowed_s < self._shared.settings.live_timeout_s / 2
         if is_late or failure is Failure.NOT_YET or isinstance(error, asyncio.CancelledError):
-            self.pool.on_abort(state)
+            state.on_abort()
         elif failure and failure.is_servers_fault:
             if fetch.is_probe:
                 return

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Callable, Coroutine
 from contextlib import suppress
+from enum import Enum
 from typing import Any
 
 from edge.cache.upstream.fetch import DELIVERED, GONE, Fetch, UpstreamError, UpstreamResponse
@@ -10,7 +11,7 @@ from edge.cache.upstream.origin import Origin
 from edge.cache.upstream.streams import REOPEN_EVERY_S, Streams
 from edge.decide.origins.moves import Reason
 from edge.decide.origins.playlist_watch import PlaylistWatch
-from edge.decide.origins.sightings import NewestSegment
+from edge.decide.origins.sightings import NO_SEGMENT, NewestSegment
 from edge.decide.origins.timelines import Timeline
 from edge.http.fields import parse_http_date
 from edge.http.keys import CacheKey, linked_target, path_of
@@ -28,6 +29,15 @@ _REOPEN_MAX_S = 0.5  # for which a fill waits
 _ANSWERS_MAX = 1024
 
 Answer = Playlist | Reason | None  # None: the origin wants credentials, or its answer tells nothing
+
+
+class _Probe(Enum):
+    """The result of a request for the first bytes of a segment."""
+
+    DELIVERED = "the origin has it"
+    NOT_THERE = "404 or 410"
+    REFUSED = "any other status; segments may need a token"
+    NO_ANSWER = "the origin was not reached"
 
 
 class OwnRequests:
@@ -99,7 +109,7 @@ class OwnRequests:
         answer = await self.playlist(origin, name, stream)
         if isinstance(answer, MultivariantPlaylist):
             self._streams.on_renditions(stream, answer)
-            watch.is_auxiliary = self._streams.is_auxiliary(watch.path)
+            watch.role = self._streams.role_of(watch.path)
             listed = (linked_target(stream, rendition.uri) for rendition in answer.streams if rendition.uri)
             target = next((candidate for candidate in listed if path_of(candidate) == watch.path), watch.path)
             answer = await self.playlist(origin, name, target)
@@ -108,36 +118,38 @@ class OwnRequests:
         return timeline_of(answer) if isinstance(answer, Playlist) else answer
 
     async def _find_newest(self, origin: Origin, name: str, path: str) -> NewestSegment | None:
+        """Compute from an MPD which segments are due, and find the newest that the origin has. None: unknown."""
         response = await self._get(origin, name, path)
         if not (isinstance(response, UpstreamResponse) and isinstance(response.playlist, Mpd)):
             return None
-        date = parse_http_date(
-            response.headers.get("Date")
-        )  # the encoder's clock is likely that of its server
+        # The encoder's clock is likely that of its server.
+        date = parse_http_date(response.headers.get("Date"))
         uris, are_all = due_uris(response.playlist, date.timestamp() if date else self._streams.wall())
-        targets = [linked_target(path, uri) for uri in uris]
-        statuses = [await self._status(origin, name, target) for target in targets[:1]]
-        if all(statuses) and DELIVERED.isdisjoint(statuses):
-            statuses += await asyncio.gather(*(self._status(origin, name, target) for target in targets[1:]))
-        for uri, status in zip(uris, statuses, strict=False):
-            if not status:
+        targets = [linked_target(path, uri) for uri in uris]  # the newest first
+        # Usually the origin has the newest one. Only if it denies that, the older ones are requested.
+        probes = [await self._probe(origin, name, target) for target in targets[:1]]
+        if _Probe.NOT_THERE in probes or _Probe.REFUSED in probes:
+            probes += await asyncio.gather(*(self._probe(origin, name, target) for target in targets[1:]))
+        for uri, probe in zip(uris, probes, strict=False):
+            if probe is _Probe.NO_ANSWER:
                 return None
-            if status in DELIVERED:
+            if probe is _Probe.DELIVERED:
                 return NewestSegment(uri, is_on_time=uri == uris[0])
-        # With other statuses, segments may need a token.
-        return NewestSegment("", is_on_time=False) if are_all and set(statuses) <= {404, 410} else None
+        return NO_SEGMENT if are_all and _Probe.REFUSED not in probes else None
 
-    async def _status(self, origin: Origin, name: str, target: str) -> int:
-        """That of the first bytes of a segment; 0 if there is no answer."""
+    async def _probe(self, origin: Origin, name: str, target: str) -> _Probe:
         if (key := self._key_at(origin, target)) is None:
-            return 0
+            return _Probe.NO_ANSWER
         try:
             fetch = Fetch(key, fields={"Range": "bytes=0-1"}, is_probe=True)
             response = await origin.check(fetch, name, even_if_paused=True)
         except UpstreamError as error:
-            return error.failure.status if error.failure.is_status or error.failure.is_bad_content else 0
+            has_answered = error.failure.is_status or error.failure.is_bad_content
+            return _Probe.REFUSED if has_answered else _Probe.NO_ANSWER
         response.discard()
-        return response.status
+        if response.status in DELIVERED:
+            return _Probe.DELIVERED
+        return _Probe.NOT_THERE if response.status in (404, 410) else _Probe.REFUSED
 
     async def _get(self, origin: Origin, name: str, target: str) -> UpstreamResponse | Reason | None:
         return await self._shared((name, target), _SHARED_S, lambda: self._request(origin, name, target))
@@ -145,6 +157,7 @@ class OwnRequests:
     async def _shared[Result](
         self, question: tuple[str, ...], for_s: float, ask: Callable[[], Coroutine[None, None, Result]]
     ) -> Result | None:
+        """The result of `ask`, which all share who have the same question until `for_s` after it; None if too busy."""
         task: asyncio.Task[Result] | None = self._answers.get(question)
         if task is None:
             if len(self._answers) >= _ANSWERS_MAX:

@@ -21,7 +21,7 @@ from edge.cache.upstream.origin import Origin
 from edge.cache.upstream.own_requests import OwnRequests
 from edge.cache.upstream.streams import Streams
 from edge.decide.origins.moves import Reason
-from edge.decide.origins.playlist_watch import PlaylistWatch
+from edge.decide.origins.playlist_watch import PlaylistWatch, Role
 from edge.http.fields import unmodified_s
 from edge.http.keys import MEDIA, CacheKey, wanted_segment, without_directives
 from edge.http.response import Completeness
@@ -285,7 +285,7 @@ class _Run:
     def may_hedge(self, name: str) -> bool:
         """Whether others may stand in before an origin has answered. A viewer's own request may be slow by itself."""
         key = self.fetch.key
-        if key.target != key.path or self.fetch.forwarded or self.watch.is_auxiliary:
+        if key.target != key.path or self.fetch.forwarded or self.watch.role is Role.AUXILIARY:
             return False
         served = self.watch.served.timeline
         return served is not None and served.is_live and name == self.watch.current
@@ -401,7 +401,7 @@ class _Run:
             timeline = timeline_of(response.playlist)
             age_s = max(0.0, (unmodified_s(response.headers) or 0.0) - 1)  # both dates are whole seconds
             self.watch.on_answer(response.origin, timeline, self.clock(), age_s)
-            if self.watch.has_other_numbers(response.origin) and not self.watch.is_auxiliary:
+            if self.watch.has_other_numbers(response.origin) and self.watch.role is not Role.AUXILIARY:
                 self._streams.on_unaligned(self._stream, response.origin)
         elif response.status in GONE and not is_about_viewer:
             self.watch.on_problem(response.origin, Reason.GONE, self.clock())

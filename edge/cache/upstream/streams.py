@@ -19,7 +19,7 @@ from edge.cache.upstream.fetch import GONE, NO_SOURCE, Failure, Fetch, Source, U
 from edge.cache.upstream.peer import is_stale_copy
 from edge.decide.origins.choice import OriginPool
 from edge.decide.origins.moves import MOVE_TTL_S, Choice, Move, Reason
-from edge.decide.origins.playlist_watch import PlaylistWatch
+from edge.decide.origins.playlist_watch import PlaylistWatch, Role
 from edge.decide.origins.sightings import Stuck
 from edge.http.keys import CacheKey, Kind, linked_target, path_of, wanted_segment, without_directives
 from edge.model import ConfigError
@@ -72,7 +72,7 @@ class Streams:
     def __post_init__(self) -> None:
         self.names = TrackedDict[str, str](PATTERNS_MAX)  # by path of a playlist
         self.tracks = Tracks(self.name_of)
-        self._is_auxiliary = BoundedDict[str, bool](PATTERNS_MAX)  # by path or target of a playlist
+        self._roles = BoundedDict[str, Role](PATTERNS_MAX)  # by path or target of a playlist
         self._listed = BoundedDict[str, _Listed](PATTERNS_MAX)  # by path of a rendition
         self._entries = Cooldown[str](REOPEN_EVERY_S, PATTERNS_MAX)  # by stream
         self._restarts = Cooldown[str](_SESSIONS_RESTART_S, PATTERNS_MAX)  # by path, as shown with a query
@@ -98,9 +98,8 @@ class Streams:
         return key.kind is Kind.PLAYLIST or key.path in self.names
 
     def on_name(self, path: str, name: str) -> None:
-        """A playlist belongs to a stream."""
-        known = self.name_of(path)
-        self.names.put(path, name if known == path else known if name == path else min(name, known))
+        """Note that a playlist belongs to a stream. Any other name replaces its own path; of two, the first counts."""
+        self.names.put(path, min({name, self.name_of(path)} - {path}, default=path))
 
     def source_of(self, key: CacheKey) -> Source:
         """The stream of an object, and for media the origin whose playlist leads to it; empty as far as unknown."""
@@ -131,30 +130,24 @@ class Streams:
 
     def learn(self, target: str, playlist: Playlist | None, origin: str, listed: Sequence[str]) -> None:
         """Take over a version of a playlist that viewers get. `listed` are the targets of its newest media."""
-        target, path = without_directives(target), path_of(target)
+        path = path_of(target)
+        target = without_directives(target)
         self.tracks.learn(path, playlist)
         if isinstance(playlist, MultivariantPlaylist):
             self.on_renditions(path, playlist)
         elif isinstance(playlist, MediaPlaylist) and not playlist.ended:
             self.on_name(path, path)
             if playlist.is_auxiliary:
-                self._is_auxiliary.put(target, value=True)
+                self._roles.put(target, Role.AUXILIARY)
             uris = [tag.text("URI") for tag in playlist.keys[-1:] + playlist.preload_hints[-1:]]
             uris += [segment.uri for segment in playlist.segments[-1:]]
             media = (*listed, *(linked_target(target, uri) for uri in uris if uri))
-            self._lead(
-                self._by_pattern, {split_number(media_path)[0] for media_path in media}, target, origin
-            )
+            self._lead(self._by_pattern, _patterns_of(media), target, origin)
         elif isinstance(playlist, Mpd) and playlist.live and not playlist.is_patch:
             self.on_name(path, path)
             patches = [path_of(linked_target(target, playlist.patch_uri))] if playlist.patch_uri else []
             self._lead(self._by_template, media_names(target, playlist), target, origin)
-            self._lead(
-                self._by_pattern,
-                {*patches, *(split_number(media_path)[0] for media_path in listed)},
-                target,
-                origin,
-            )
+            self._lead(self._by_pattern, {*patches, *_patterns_of(listed)}, target, origin)
 
     def on_renditions(self, path: str, playlist: MultivariantPlaylist) -> None:
         """Learn which playlists belong to a stream, and which of them are its video and audio."""
@@ -165,12 +158,8 @@ class Streams:
             if rendition.uri
         ]
         variants = (linked_path for linked_path, rendition in linked if rendition.tag == VARIANT)
-        name = min(
-            (
-                self.name_of(path),
-                *(self.names[variant] for variant in variants if self.name_of(variant) != variant),
-            )
-        )
+        sharing = [self.names[variant] for variant in variants if self.name_of(variant) != variant]
+        name = min([self.name_of(path), *sharing])
         essential = {linked_path for linked_path, rendition in linked if not rendition.is_auxiliary}
         self.on_name(path, name)
         for linked_path, rendition in linked:
@@ -178,13 +167,17 @@ class Streams:
                 linked_path, _Listed(linked_target(path, rendition.uri), rendition.tag == RENDITION)
             )
             self.on_name(linked_path, name)
-            self._is_auxiliary.put(linked_path, linked_path not in essential)
+            self._roles.put(linked_path, Role.MAIN if linked_path in essential else Role.AUXILIARY)
 
-    def is_auxiliary(self, target: str) -> bool | None:
-        """Whether a playlist is neither video nor audio; None if only its multivariant playlist could tell."""
+    def role_of(self, target: str) -> Role:
+        """What a playlist is for its stream. One that is a stream by itself counts as video or audio."""
         path = path_of(target)
-        known = self._is_auxiliary
-        return known.get(target) or known.get(path, False if self.name_of(path) == path else None)
+        if self._roles.get(target) is Role.AUXILIARY:
+            return Role.AUXILIARY
+        return self._roles.get(path, Role.MAIN if self.name_of(path) == path else Role.UNKNOWN)
+
+    def _is_auxiliary(self, target: str) -> bool:
+        return self.role_of(target) is Role.AUXILIARY
 
     def may_lack_timeline(self, stream: str) -> bool:
         """Whether a stream may be an MPD whose players compute its segments from the time."""
@@ -203,7 +196,7 @@ class Streams:
         key = fetch.key
         if not self.is_playlist(key):
             is_known = fetch.is_listed or (fetch.stale is not None and fetch.stale.status == 200)
-            return is_known and not self.is_auxiliary(self.playlist_of(key))
+            return is_known and not self._is_auxiliary(self.playlist_of(key))
         watch = self.watch(key)
         if key.target != without_directives(key.target):
             return watch.stuck() is not None
@@ -232,7 +225,7 @@ class Streams:
         if watch is None or now - watch.used_at > _IDLE_S:
             watch = PlaylistWatch(key.path)
         watch.used_at = now
-        watch.is_auxiliary = self.is_auxiliary(target)
+        watch.role = self.role_of(target)
         watch.is_alternative = self._listing_of(key.path).is_alternative
         watch.is_of_viewer |= is_individual or target != key.path
         self._watches.put(target, watch)
@@ -257,7 +250,7 @@ class Streams:
             stream = self.name_of(key.path)
             is_listed = key.target == self._listing_of(key.path).target
             is_about_viewer = response.status in (401, 403) and key.service.forward_headers
-            if is_listed and stream != key.target and not (is_about_viewer or self.is_auxiliary(key.path)):
+            if is_listed and stream != key.target and not (is_about_viewer or self._is_auxiliary(key.path)):
                 self.revalidate_entry(stream)
 
     def on_failure(self, key: CacheKey, failure: Failure) -> None:
@@ -302,7 +295,8 @@ class Streams:
     def apply(self, stream: str, move: Move, for_s: float, *, is_own: bool) -> None:
         """Follow a move of this node or of another one."""
         before = self.move_of(stream)
-        self.follow(stream, moved := Moved(move, self.clock() + for_s, is_own))
+        moved = Moved(move, self.clock() + for_s, is_own)
+        self.follow(stream, moved)
         self.on_moved(stream, moved)
         if move.to and not move.aligned and not (before and before.to == move.to):
             # Their next versions tell which media to revalidate.
@@ -322,15 +316,18 @@ class Streams:
         return ((stream, move) for stream in self.moved if (move := self.move_of(stream)))
 
     def stuck(self) -> dict[str, tuple[str, Stuck]]:
-        """The watched streams that do not advance, each with the playlist that has stopped first; in Unix time."""
+        """By stream that does not advance: the path of its playlist that stopped first, and why, in Unix time."""
         now = self.clock()
+        unix_offset_s = self.wall() - now  # watches use the cache's clock, which other nodes do not know
         recent = (watch for watch in self._watches.values() if now - watch.used_at <= _IDLE_S)
         playlists = [(watch.path, stuck) for watch in recent if (stuck := watch.stuck())]
+        oldest_first = sorted(playlists, key=lambda pair: pair[1].since)
         found: dict[str, tuple[str, Stuck]] = {}
-        for path, stuck in sorted(playlists, key=lambda pair: pair[1].since):
-            if stuck.reason is not Reason.GONE or now - stuck.since < _OFF_AIR_S:
-                since = self.wall() - now + stuck.since
-                found.setdefault(self.name_of(path), (path, stuck._replace(since=since)))
+        for path, stuck in oldest_first:
+            stream = self.name_of(path)
+            is_off_air = stuck.reason is Reason.GONE and now - stuck.since >= _OFF_AIR_S
+            if stream not in found and not is_off_air:
+                found[stream] = (path, stuck._replace(since=stuck.since + unix_offset_s))
         return found
 
     def live(self) -> list[str]:
@@ -359,8 +356,8 @@ class Streams:
         for name in names:
             old = table.get(name, new)
             before = path_of(old.target)
-            is_sibling = self.name_of(before) == self.name_of(path) and not self.is_auxiliary(target)
-            if before == path or is_sibling or self.is_auxiliary(old.target) or new.at - old.at > _LEADS_S:
+            is_sibling = self.name_of(before) == self.name_of(path) and not self._is_auxiliary(target)
+            if before == path or is_sibling or self._is_auxiliary(old.target) or new.at - old.at > _LEADS_S:
                 table.put(name, new)
 
     def _leader_of(self, key: CacheKey) -> _Leader:
@@ -368,3 +365,7 @@ class Streams:
         if patterns and (found := patterns.get(key.path) or patterns.get(split_number(key.target)[0])):
             return found
         return find_media(key.path, self._by_template) or _Leader()
+
+
+def _patterns_of(targets: Iterable[str]) -> set[str]:
+    return {split_number(target)[0] for target in targets}

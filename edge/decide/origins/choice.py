@@ -22,7 +22,7 @@ from edge.config.origins import OriginConfig, OriginServer
 from edge.decide.origins.circuit_breaker import CircuitBreaker
 from edge.decide.rendezvous import score
 
-_PROBE_EVERY_S = 5.0  # while they succeed
+_PROBE_EVERY_S = 5.0  # while fills fail, but probes succeed
 _UNTRIED_S = 5.0
 _PROBED_MAX = 3  # streams
 _MEAN_SHARE = 0.1  # of the latest value in moving means
@@ -74,7 +74,7 @@ class OriginState(CircuitBreaker):
         self.latency_s = mean_s + _MEAN_SHARE * (delay_s - mean_s)
 
     def add_good_paths(self, paths: dict[str, str]) -> None:
-        """It has served these, by stream."""
+        """Remember paths that the origin has served, by stream. Only those of the latest streams are kept."""
         earlier = [pair for pair in self.good_paths.items() if pair[0] not in paths]
         self.good_paths = dict([*earlier, *paths.items()][-_PROBED_MAX:])
 
@@ -95,7 +95,8 @@ class OriginState(CircuitBreaker):
             self.failures_by_reason[reason] = self.failures_by_reason.get(reason, 0) + count
         if not report.has_news:
             return
-        if max(report.last_success, report.last_failure) > -math.inf:
+        has_fill_ended = max(report.last_success, report.last_failure) > -math.inf
+        if has_fill_ended:
             self.error_ratio = report.error_ratio
             self.latency_s = report.latency_s
         if report.last_failure > self.last_failure:
@@ -121,12 +122,13 @@ class OriginState(CircuitBreaker):
             self.on_success()
         self.add_good_paths(other.good_paths)
         self.last_success = max(self.last_success, other.last_success)
-        is_worse = (other.paused_until or 0, other.failures_in_row) > (
-            self.paused_until or 0,
-            self.failures_in_row,
-        )
-        if is_worse and other.failing_since > self.last_success:
-            _, self.failing_since, self.failures_in_row, self.pauses_in_row, self.paused_until, _ = other
+        own_severity = (self.paused_until or 0, self.failures_in_row)
+        other_severity = (other.paused_until or 0, other.failures_in_row)
+        if other_severity > own_severity and other.failing_since > self.last_success:
+            self.failing_since = other.failing_since
+            self.failures_in_row = other.failures_in_row
+            self.pauses_in_row = other.pauses_in_row
+            self.paused_until = other.paused_until
 
 
 class OriginPool:
@@ -167,6 +169,7 @@ class OriginPool:
             return self.states[0]
         if usable := [state for state in self.states if state not in tried and self.is_usable(state, now)]:
             return min(usable, key=lambda state: (state.server.name != wanted, *self._rank(path, state)))
+        # No other origin is usable. Repeat the request at a healthy one, or else let the failing ones take turns.
         if tried and self.is_up(tried[-1]):
             return tried[-1]
         return min(
@@ -192,7 +195,7 @@ class OriginPool:
         return any(state not in tried and self.is_usable(state, now) for state in self.states)
 
     def on_request(self, state: OriginState, now: float) -> None:
-        """A fill sends a request. Report its result to `on_success`, `on_failure` or `on_abort`."""
+        """A fill sends a request. Report its result to `on_success`, `on_failure` or `OriginState.on_abort`."""
         state.requests += 1
         state.on_request(now)
 
@@ -210,7 +213,8 @@ class OriginPool:
         state.last_reason = reason
         state.error_ratio += _MEAN_SHARE * (1 - state.error_ratio)
         state.has_news = True
-        state.failing_since = state.failing_since if state.failures_in_row else now
+        if not state.failures_in_row:
+            state.failing_since = now
         if is_confirmed:
             state.record_failure(now, self._config, self._rng)
         else:
@@ -227,7 +231,7 @@ class OriginPool:
         return state.failures_in_row >= self._config.failures
 
     def begin_probe(self, state: OriginState, now: float) -> bool:
-        """Whether to send a probe now, because its failure would begin a pause."""
+        """Whether to send a probe now. It decides whether an origin whose requests keep failing is paused."""
         due_at = max(state.probe_at, state.paused_until or -math.inf)
         if not self.is_suspect(state) or now < due_at:
             return False
@@ -236,14 +240,15 @@ class OriginPool:
 
     def probe_paths(self, state: OriginState) -> list[str]:
         """Paths that an origin has served, or else another one has."""
-        return next(
-            ([*candidate.good_paths.values()] for candidate in (state, *self.states) if candidate.good_paths),
-            [],
-        )
+        for candidate in (state, *self.states):
+            if candidate.good_paths:
+                return list(candidate.good_paths.values())
+        return []
 
     def on_failed_probe(self, state: OriginState, now: float) -> None:
         """All requests of a probe have failed. That counts unless a fill has succeeded meanwhile."""
-        if self.is_suspect(state) and now >= (state.paused_until or now):
+        is_paused = state.paused_until is not None and now < state.paused_until
+        if self.is_suspect(state) and not is_paused:
             state.has_news = True
             state.pause(now, self._config, self._rng)
         state.probe_at = now
@@ -253,10 +258,6 @@ class OriginPool:
     def is_down(self) -> bool:
         """Whether no origin works."""
         return not any(self.is_up(state) for state in self.states if not state.is_drained)
-
-    def on_abort(self, state: OriginState) -> None:
-        """A fill ended without telling whether the origin is healthy."""
-        state.on_abort()
 
     def on_check(self, state: OriginState, passed: bool, now: float) -> None:
         """A health check ended.
@@ -276,6 +277,7 @@ class OriginPool:
             return False
         if state.paused_until is None:
             return self.passes_checks(state)
+        # With health checks, a check ends the pause, and no viewer's request is risked.
         return state.may_try(now) and not self._config.check_path
 
     def passes_checks(self, state: OriginState) -> bool:

@@ -52,7 +52,7 @@ class CircuitBreaker:
             self.pause(now, config, rng)
 
     def pause(self, now: float, config: OriginConfig, rng: random.Random) -> None:
-        """Send no requests for a while."""
+        """Send no requests for `pause_min_s` * 2^(earlier pauses in a row), at most `pause_max_s`, less up to 20%."""
         doubled = config.pause_min_s * 2.0 ** min(self.pauses_in_row, 30)
         pause_s = min(doubled, config.pause_max_s) * rng.uniform(1 - _JITTER, 1)
         self.pauses_in_row += 1

@@ -40,7 +40,10 @@ RTT_MAX_S = 0.3  # a longer wait for a header is not due to distance
 
 
 def is_slow_start(received_bytes: int, elapsed_s: float, header_delay_s: float) -> bool:
-    """Whether distance alone explains the speed of a body: TCP doubles its window with each round trip."""
+    """Whether distance alone explains the speed of a body: TCP doubles its window with each round trip.
+
+    It sends 14 kB, then 28 kB, then 56 kB. So 112 kB need four round trips, which is 0.4 s at 100 ms each.
+    """
     round_trips = math.log2(max(1.0, 2 * received_bytes / _INITIAL_WINDOW_BYTES))
     return elapsed_s < int(round_trips) * min(header_delay_s, RTT_MAX_S)
 
@@ -57,10 +60,13 @@ class _Backoff:
     def pause_s(self) -> float:
         return self.first_s * self.factor
 
+    def double(self) -> None:
+        self.factor = min(_BACKOFF_MAX, 2 * self.factor)
+
     def on_trouble(self, now: float) -> None:
         """Double the pause if an attempt has just been made."""
         if now - self.tried_at < _RELAPSE_S:
-            self.factor = min(_BACKOFF_MAX, 2 * self.factor)
+            self.double()
             self.tried_at = -math.inf
 
 
@@ -180,8 +186,9 @@ class OriginLink:
         key = (segment.playlist, segment.started_at)
         if key in self._late or len(self._late) < WITHDRAWN_MAX:
             self._late[key] = segment
+        # One hiccup delays the segments of all renditions at once. The link is short only if a later one is late too.
         first = next(iter(self._late.values()))
-        if segment.duration_s / 2 <= segment.started_at - first.started_at:  # not the same hiccup
+        if segment.started_at - first.started_at >= segment.duration_s / 2:
             self._late_at = now
 
     def begin_race(self, now: float, *, from_origin: bool) -> bool:
@@ -193,15 +200,14 @@ class OriginLink:
         return True
 
     def end_race(self, now: float, *, from_origin: bool, won: bool) -> None:
-        """A race has ended. A lost one may have used the same thin link twice, so the next one has to wait."""
+        """Record a race. `from_origin`: the slow request went to the origin. `won`: the second one was faster."""
         self._racing -= 1
-        if not won:
+        if not won:  # both may have used the same thin link, so the next race waits, each time twice as long
             self._race_at = now + self._races.pause_s
-            self._races.tried_at = now
-            self._races.on_trouble(now)
+            self._races.double()
             return
         self._races.factor = 1
-        if from_origin and not self.prefers_detour:
+        if from_origin and not self.prefers_detour:  # a detour begins, and probes will tell when it can end
             self._probes.on_trouble(now)
             self._probe_at = now + self._probes.pause_s
         self.prefers_detour = from_origin
@@ -226,13 +232,17 @@ class OriginLink:
         if self._do_players_stall():
             self._withdraw([segment for segment in self._late.values() if has_lower(segment.playlist)], now)
         elif self.withdrawn and now - max(self._slow_at, self._withdrew_at) >= self._restores.pause_s:
+            # No segment has been slow for a while. Restore the lowest rendition, and those with a similar bitrate.
             lowest = min(self.withdrawn.values())
             self.withdrawn = {name: kbps for name, kbps in self.withdrawn.items() if _SIMILAR * kbps > lowest}
             self._slow_at = now
             self._restores.tried_at = now
 
     def _do_players_stall(self) -> bool:
-        """Whether the delays of any rendition are too long. One segment alone says nothing about the link."""
+        """Whether the recent delays of any rendition add up to `_STALLING_DELAY`.
+
+        A segment adds at most one duration, because a single one says nothing about the link.
+        """
         delays = defaultdict[str, float](float)
         for segment in self._late.values():
             delays[segment.playlist] += min(1.0, max(0.0, segment.delay))
@@ -245,6 +255,7 @@ class OriginLink:
             self._restores.factor = 1
 
     def _withdraw(self, late: list[Segment], now: float) -> None:
+        """Withdraw the highest of the late renditions, and those with a similar bitrate."""
         self._late = {}
         if not late or len(self.withdrawn) >= WITHDRAWN_MAX:
             return

@@ -97,7 +97,7 @@ class Outages:
         return now < self._failing_until
 
     def update(self, now: float) -> None:
-        """Judge the fills of the last `WINDOW_S`."""
+        """Judge the fills of the last `WINDOW_S`: which streams have an outage, and whether this node fails."""
         self._advance(now)
         streams, services = self._shares()
         self._until = {stream: until for stream, until in self._until.items() if until > now}
@@ -106,8 +106,9 @@ class Outages:
             if share >= self._share_min and failures >= FILLS_MIN:
                 if is_service or len(self._until) < STREAMS_MAX or stream in self._until:
                     self._until[stream] = now + self._hold_s
-            elif is_service and share < self._share_min / 2:
+            elif is_service and share < self._share_min / 2:  # one of its streams works, which ends the hold
                 self._until.pop(stream, None)
+        # The node fails if even its best stream does. Between the two shares, the last verdict holds.
         self.failed_share, failures = min(services.values(), default=_Share(0.0, 0))
         if self.failed_share >= _FAILING_SHARE and failures >= _FAILURES_MIN:
             self._failing_until = now + _FAILING_MAX_S
@@ -134,7 +135,7 @@ class Outages:
         self._total = FillCounts(ended, failed)
 
     def _shares(self) -> tuple[dict[Stream, _Share], dict[Stream, _Share]]:
-        """Those of the streams with enough fills; and for each service the smallest share, with all its failures."""
+        """The shares of failed fills, by stream and by service. A service has the share of its best stream."""
         ended = Counter[Stream]()
         failed = Counter[Stream]()
         failures = Counter[str]()

@@ -81,19 +81,22 @@ def fill_sources(
     is_in_shield = shield_zone != "" and zone == shield_zone
     is_shielded = shield_zone not in ("", zone) and order is not Order.DIRECT
     if len(hops) >= HOPS_MAX:
-        yield from _shield_owner(view, path, shield_zone) if is_shielded else ()
+        if is_shielded:
+            yield from _shield_owner(view, path, shield_zone)
         yield ORIGIN
         return
     near = _shield_nodes(view, hops, zone) if is_in_shield else _candidates(view, hops, zone, near=True)
     in_zone = rank_nodes(path, near)
-    owner = [node for node in in_zone[:1] if node is not me]
+    owner = [node for node in in_zone[:1] if node is not me]  # empty if this node is the owner
     yield from map(_source, owner)
     others = [node for node in in_zone if node is not me and node not in owner]
     if order is Order.COPIES_FIRST:
         yield from (_source(node, cached_only=True) for node in others[:_CACHED_SOURCES_MAX])
     shield = _shield_owner(view, path, shield_zone) if is_shielded else []
     yield from shield
-    successor = [_source(others.pop(0))] if owner and others and others[0] is in_zone[1] else []
+    successor = []  # the node that would be the owner without the first, unless that is this node
+    if owner and others and others[0] is in_zone[1]:
+        successor.append(_source(others.pop(0)))
     # The owner asks the origin, then the owner in another zone. Other nodes ask that one and the next owner before the
     # origin, except if there is a shield: other zones have nothing that did not come through it.
     # A node that `without_failing` has left out is no owner, even if it is the last of its zone.
@@ -155,9 +158,8 @@ def _all_in_zone(zone: str, names: Sequence[str], view: ClusterView) -> bool:
 def _candidates(view: ClusterView, hops: Sequence[str], zone: str, *, near: bool) -> list[NodeView]:
     """Nodes of a zone, or of all others, that can serve a fill. Nodes in `hops` are left out, except this one."""
     passed = [name for name in hops if name != view.self_name]
-    wanted = [
-        node for node in view.nodes if (node.member.zone == zone) is near
-    ]  # of thousands, so it must be quick
+    # There may be thousands of nodes, so the cheap test comes first.
+    wanted = [node for node in view.nodes if (node.member.zone == zone) is near]
     return [
         node for node in wanted if node.takes_viewers and not is_last_resort(node) and node.name not in passed
     ]

@@ -19,6 +19,7 @@ or zones that disagree do not send the stream back and forth. Times are seconds 
 
 import math
 from collections.abc import Sequence
+from enum import Enum
 
 from msgspec.structs import replace
 
@@ -38,12 +39,20 @@ GIVE_UP_TARGETS = 5.0  # by then players have used up their buffer of three, and
 RETURN_S = 30.0
 CHECK_MAX_S = 5.0  # between two checks of an origin that is needed
 _OTHERS_MAX = 3  # origins in one check
-_JUST_SEEN_S = 0.1
-_OLD_S = 1.0  # later fills have come from other nodes
+_JUST_SEEN_S = 0.1  # answers that are so close count as simultaneous
+_OLD_S = 1.0  # if the last fill is so much later than the origin's last answer, it came from another node
 _FORGET_S = 3 * CHECK_MAX_S  # what an origin did before says nothing about its encoder now
 _LEVEL_CHECKS = 2  # in a row, before a return: viewers would wait for an origin that lags
 _SHORTER = 0.9  # than usual, as a share of the duration of segments
 _UNKNOWN = Timeline()
+
+
+class Role(Enum):
+    """What a playlist is for its stream."""
+
+    MAIN = "video or audio"
+    AUXILIARY = "another track, such as subtitles"
+    UNKNOWN = "only its multivariant playlist could tell, and this node has not seen that"
 
 
 class PlaylistWatch:
@@ -54,10 +63,11 @@ class PlaylistWatch:
         self.current = ""  # empty until this node asks an origin itself
         self.used_at = -math.inf  # when a fill last ended
         self.served = Served()
-        self.is_auxiliary: bool | None = False  # whether it is neither video nor audio; None: unknown
+        self.role = Role.MAIN
         self.is_alternative = False  # it may have gaps in a sound stream, as a commentary has in a break
         self.is_of_viewer = False  # viewers choose the query or header fields of its requests
-        self._confirmed: dict[str, bool] = {}  # by origin, while it is in trouble
+        # By origin, while it is in trouble: whether the node's own request has confirmed or refuted that
+        self._confirmed: dict[str, bool] = {}
         self._sightings: dict[str, Sighting] = {}
         self._outputs: dict[str, Output] = {}  # by origin, if it is an MPD without a timeline
         self._bad_at: dict[str, float] = {}  # when each was last found in trouble
@@ -66,7 +76,7 @@ class PlaylistWatch:
         self._longest: dict[str, tuple[Timeline, float]] = {}
 
     def choose(self, origins: Sequence[str], move: Move | None, now: float) -> str:
-        """The origin to ask."""
+        """The origin to ask: the current one or its stand-in. The watch first follows `move`, if it may."""
         wanted = _wanted(origins, move)
         if self.current not in origins or (self.current != wanted and self._may_follow(wanted, move, now)):
             self._adopt(wanted, origins)
@@ -75,12 +85,9 @@ class PlaylistWatch:
     def on_answer(self, origin: str, timeline: Timeline, now: float, unmodified_s: float = 0.0) -> None:
         """An origin has the playlist. `unmodified_s` is its age by its header."""
         seen = self._sighting(origin, now)
-        seen.on_answer(
-            self._with_output(origin, self._with_usual_durations(origin, timeline, now), now),
-            self.served,
-            unmodified_s,
-            is_current=origin == self.current,
-        )
+        timeline = self._with_usual_durations(origin, timeline, now)
+        timeline = self._with_output(origin, timeline, now)
+        seen.on_answer(timeline, self.served, unmodified_s, is_current=origin == self.current)
         if not seen.trouble:
             self._confirmed.pop(origin, None)
         if seen.problem or (seen.is_standing and origin != self.current):
@@ -94,10 +101,11 @@ class PlaylistWatch:
             self._outputs[origin] = Output(newest, now, now)
 
     def on_problem(self, origin: str, problem: Reason, now: float) -> None:
-        """An origin lacks the playlist, or fails. One such answer after a pause in the requests moves no stream."""
+        """Record that an origin lacks the playlist, or fails."""
         before = self._sightings.get(origin)
         was_in_trouble = before and before.trouble and self._is_recent(before, now)
         seen = self._sighting(origin, now)
+        # Nobody may have asked for a while. That pause must not count as trouble, or one failure would move the stream.
         if not was_in_trouble:
             seen.good_at = max(seen.good_at, now - self._timeline.target_s)
         seen.problem = problem
@@ -110,58 +118,59 @@ class PlaylistWatch:
         timeline = self._with_usual_durations(origin, timeline, at)
         timeline = self._with_output(origin, timeline, at)
         served.on_fill(Reason.FROZEN, at)
-        if not (
-            from_peer
-            or origin == self.current
-            or (served.timeline and served.can_continue(origin, timeline, at))
-        ):
-            return  # it was only asked because a request has failed
+        is_substitute = not from_peer and origin != self.current  # it was only asked because a request failed
+        if is_substitute and not (served.timeline and served.can_continue(origin, timeline, at)):
+            return
         if served.on_version(origin, timeline, at) is Version.RESTARTED and origin in self._sightings:
             self._sightings[origin].accept()
         if from_peer and not served.trouble:
             self._confirmed.pop(origin, None)
 
     def needs_own_request(self, origin: str) -> bool:
-        """Whether it is in trouble at an origin, which may not be that of its stream."""
-        is_unknown = self.is_auxiliary is None and not self._confirmed.get(origin)
-        return (
-            bool(self._latest(origin).trouble) and not self.is_auxiliary and (self.is_of_viewer or is_unknown)
-        )
+        """Whether the playlist is in trouble at an origin, and only an own request can show that its stream is too."""
+        if self.role is Role.AUXILIARY or not self._latest(origin).trouble:
+            return False
+        return self.is_of_viewer or (self.role is Role.UNKNOWN and not self._confirmed.get(origin))
 
     def has_verdict(self, origin: str) -> bool:
         """Whether an own request has confirmed or refuted its present trouble at an origin."""
         return origin in self._confirmed
 
     def on_own_request(self, origin: str, found: Timeline | Reason | None) -> None:
-        """The node has asked an origin for the playlist as a new viewer would. None: it was refused."""
+        """Confirm or refute the trouble at an origin, by what a new viewer gets there. None: it was refused."""
         trouble = self._latest(origin).trouble
         seen = self._latest(origin).timeline
         if not trouble:
             return
-        if found is None:  # a session that expires looks like a playlist that is gone
-            is_same = self.served.timeline is not None and trouble is not Reason.GONE
-        elif (
-            isinstance(found, Reason) or not found.is_live or found.is_blank or (seen and seen.lacks_segments)
-        ):
-            is_same = True
-        elif trouble is Reason.RESTARTED:
-            is_same = continues(found, self._sightings[origin].latest or _UNKNOWN, 0.0)
-        elif seen and trouble is Reason.FROZEN:
-            is_same = found.names[-1:] == seen.names[-1:] and (
-                bool(found.names) or not has_advanced(found, seen)
-            )
+        if found is None:
+            # Nothing can be compared, so a playlist that viewers have had is believed. But not if it is gone,
+            # because a session that expires looks the same.
+            is_confirmed = self.served.timeline is not None and trouble is not Reason.GONE
+        elif isinstance(found, Reason) or not found.is_live or found.is_blank:
+            is_confirmed = True  # a new viewer gets nothing to play either
+        elif seen and seen.lacks_segments:
+            is_confirmed = True  # own requests for its segments have shown that
+        elif trouble is Reason.RESTARTED:  # a new viewer must get the same new numbers
+            is_confirmed = continues(found, self._sightings[origin].latest or _UNKNOWN, 0.0)
+        elif seen and trouble is Reason.FROZEN:  # a new viewer's playlist must end at the same segment
+            has_same_end = found.names[-1:] == seen.names[-1:]
+            is_confirmed = has_same_end and (bool(found.names) or not has_advanced(found, seen))
         else:
-            is_same = False
-        self._confirmed[origin] = is_same
+            is_confirmed = False
+        self._confirmed[origin] = is_confirmed
 
     def is_evidence(self, origin: str) -> bool:
-        """Whether its trouble at an origin is that of its stream."""
-        is_in_doubt = self.is_of_viewer or self.is_auxiliary is None
-        return not self.is_auxiliary and (not is_in_doubt or self._confirmed.get(origin, False))
+        """Whether trouble of this playlist at an origin shows that the whole stream is in trouble there."""
+        if self.role is Role.AUXILIARY:
+            return False
+        is_in_doubt = self.is_of_viewer or self.role is Role.UNKNOWN
+        return not is_in_doubt or self._confirmed.get(origin, False)
 
     def stuck(self) -> Stuck | None:
-        """Why the viewers of its stream get nothing new, if it shows that."""
-        return self.served.stuck() if self.is_evidence(self.served.origin) and not self._is_silent else None
+        """Why the viewers of the stream get nothing new; None unless this playlist shows that they do not."""
+        if self._is_blank_alternative or not self.is_evidence(self.served.origin):
+            return None
+        return self.served.stuck()
 
     def is_sound(self, origin: str) -> bool:
         """Whether the playlist was live and on time at the latest answer of an origin."""
@@ -186,12 +195,13 @@ class PlaylistWatch:
         return number is not None and end is not None and int(end) <= number <= end + 1
 
     def would_confuse(self, origin: str) -> bool:
-        """Whether an origin lacks the live playlist or has other numbers, and the stream has not moved there."""
+        """Whether viewers must not get the latest answer of an origin to which the stream has not moved."""
         seen = self._sightings.get(origin)
         if origin == self.current or seen is None:
             return False
-        if (seen.timeline or _UNKNOWN).is_live and self._confirmed.get(self.current) is False:
-            return True  # its segments would be fetched there for all viewers
+        # Only one viewer is in trouble. With this playlist, all viewers would get their segments from that origin.
+        if (seen.timeline or _UNKNOWN).is_live and self._is_refuted(self.current):
+            return True
         return (seen.has_nothing and self._is_served_live) or self.has_other_numbers(origin)
 
     def has_other_numbers(self, origin: str) -> bool:
@@ -202,7 +212,7 @@ class PlaylistWatch:
         return not self.served.can_continue(origin, seen.timeline, seen.seen_at)
 
     def is_premature(self, origin: str, timeline: Timeline, now: float) -> bool:
-        """Whether another node sends another origin's numbers sooner than the stream could move there."""
+        """Whether a playlist from another node has a backup's own numbers, although `GIVE_UP_TARGETS` are not over."""
         served = self.served
         if not self._is_served_live or "" in (origin, served.origin) or origin == served.origin:
             return False
@@ -210,7 +220,11 @@ class PlaylistWatch:
         return not (is_given_up or served.can_continue(origin, timeline, now))
 
     def check_in_s(self, now: float) -> float:
-        """Seconds until the other origins are to be checked, if the current one shows nothing new meanwhile."""
+        """Seconds until the other origins are to be checked, if the current one shows nothing new meanwhile.
+
+        The first check is due when a segment is late. The pause between checks is a quarter of the time without
+        progress: 1 s after 4 s, and `CHECK_MAX_S` from 20 s on.
+        """
         seen = self._sightings.get(self.current) or self._sighting(self.current, now)
         pause_s = min(CHECK_MAX_S, max(self._timeline.late_s, now - seen.good_at) / 4)
         live = [
@@ -218,9 +232,11 @@ class PlaylistWatch:
         ]
         give_up_in_s = seen.good_at + self._after_targets_s(GIVE_UP_TARGETS) - self._checked_at
         if live and give_up_in_s > 0 and not any(self._is_aligned(other, seen) for other in live):
-            pause_s = min(CHECK_MAX_S, give_up_in_s)  # nothing is decided sooner
+            pause_s = min(CHECK_MAX_S, give_up_in_s)  # the stream cannot move sooner
         elif any(other.is_unproven for other in live):
-            pause_s = min(pause_s, self._timeline.segment_s / 8)  # viewers wait for its next segment
+            pause_s = min(
+                pause_s, self._timeline.segment_s / 8
+            )  # it moves once that backup is seen to advance
         due_at = now if seen.problem else seen.good_at + self._timeline.late_s
         return max(0.0, due_at - now, self._checked_at + pause_s - now)
 
@@ -238,87 +254,101 @@ class PlaylistWatch:
         return bool(seen.trouble) or now - seen.good_at >= self._timeline.lead_s + self._timeline.segment_s
 
     def begin_check(self, origins: Sequence[str], move: Move | None, now: float) -> list[str]:
-        """The origins to check now, if any: for a way out, or for the way back."""
+        """The origins to check now; empty if no check is due."""
         if self._only_follows:
             return []
-        if self.check_in_s(now) <= 0:
+        if self.check_in_s(now) <= 0:  # the current origin is in trouble: look for a backup
             others = sorted((origin for origin in origins if origin != self.current), key=self._seen_at)
             needed = [self.current, *others[:_OTHERS_MAX]]
         elif now - self._checked_at >= min(CHECK_MAX_S, 2.5 * self._timeline.segment_s):
+            # It is well. If the stream belongs elsewhere, see whether that origin has recovered.
             preferred = dict.fromkeys((origins[0], _wanted(origins, move)))
             needed = [origin for origin in preferred if origin != self.current]
         else:
             return []
-        self._checked_at = now if needed else self._checked_at
+        if needed:
+            self._checked_at = now
         return [origin for origin in needed if not self._is_just_seen(origin, now)]
 
     def is_undecided(self, origins: Sequence[str], now: float) -> bool:
         """Whether the current origin is in trouble, and further checks will soon tell if the stream can move."""
         seen = self._sightings.get(self.current)
-        return bool(seen and seen.trouble) and any(
-            sighting.is_live for _, sighting in self._others(origins, now)
-        )
+        return bool(seen and seen.trouble) and any(other.is_live for other in self._backups(origins, now))
 
     def decide(
         self, origins: Sequence[str], move: Move | None, now: float, wall: float, *, is_own: bool
     ) -> Move | None:
-        """What all nodes should do after a check, if that differs from `move`, which this node may have made."""
+        """The new move to announce after a check, if any. `move` is in force; `is_own` if this node has made it."""
         seen = self._sightings.get(self.current)
-        usual = origins[0]
         if seen and (reason := seen.trouble):
             return self._leave(reason, origins, move, now, wall)
-        home = self._sightings.get(usual)
-        if not (seen and seen.is_live and home) or self.current == usual:
+        usual = origins[0]
+        at_usual = self._sightings.get(usual)
+        if not (seen and seen.is_live and at_usual) or self.current == usual:
             return None
-        if reason := home.trouble:
-            if move or now - home.seen_at >= CHECK_MAX_S or not self.is_evidence(usual):
+        # The stream plays well at a backup. If its move has expired although it is still needed, make it again.
+        if reason := at_usual.trouble:
+            if move or now - at_usual.seen_at >= CHECK_MAX_S or not self.is_evidence(usual):
                 return None
-            since = round(wall - now + home.good_at, 1)  # its move has expired too early
+            since = round(wall - now + at_usual.good_at, 1)
             return Move(self.current, usual, reason, self.path, since, reason is not Reason.RESTARTED)
+        # The usual origin is well again. Only the watch that has moved the stream lets it return.
         if not (move and is_own and move.playlist == self.path):
             return None
         # Another process of the node may have seen the trouble, and this watch not yet.
-        sound_s = min(home.seen_at - self._bad_at.get(usual, -math.inf), wall - move.since)
-        if sound_s >= RETURN_S and home.level_checks >= _LEVEL_CHECKS:
+        sound_s = min(at_usual.seen_at - self._bad_at.get(usual, -math.inf), wall - move.since)
+        if sound_s >= RETURN_S and at_usual.level_checks >= _LEVEL_CHECKS:
             return replace(move, to="", left=move.to, aligned=True)
         return None if move.aligned else replace(move, aligned=True)
 
     def _may_follow(self, wanted: str, move: Move | None, now: float) -> bool:
-        """Whether an origin has lately been sound. Numbers of its own are no fault once the stream has moved there."""
+        """Whether to change to the origin that the cluster wants. Not if this watch has lately seen trouble there."""
         seen = self._sightings.get(self.current)
         other = self._sightings.get(wanted)
-        if self.is_auxiliary or self._confirmed.get(wanted) is False or (move and move.is_chosen):
+        if self.role is Role.AUXILIARY or self._is_refuted(wanted) or (move and move.is_chosen):
             return True
         if move and not move.aligned and seen and seen.trouble and other and other.is_live:
-            return True
+            return True  # its only fault was other numbers, which the move has accepted
         return now - self._bad_at.get(wanted, -math.inf) >= RETURN_S / 2
+
+    def _is_refuted(self, origin: str) -> bool:
+        """Whether an own request has shown that the trouble at an origin is only that of one viewer."""
+        return self._confirmed.get(origin) is False
 
     def _leave(
         self, reason: Reason, origins: Sequence[str], move: Move | None, now: float, wall: float
     ) -> Move | None:
-        """Leave the current origin, if it is dead and one of those that disturb viewers least advances."""
-        seen = self._sightings[self.current]
-        live = [pair for pair in self._others(origins, now) if pair[1].is_live]
-        fitting = [pair for pair in live if self._is_aligned(pair[1], seen)]
-        best = [pair for pair in fitting if pair[1].level_checks] or fitting or live
-        # After an outage of both, the other may only have been asked first.
-        proven = [pair for pair in best if pair[1].proven_at <= seen.seen_at + _JUST_SEEN_S]
-        if move and move.playlist == self.path:  # the node that has moved it has seen it advance there
-            proven += [pair for pair in best if pair[0] == move.to]
-        if not proven:
+        """Move the stream, if the current origin has been in trouble for long enough and a backup advances."""
+        if (backup := self._best_backup(origins, move, now)) is None:
             return None
-        name, other = proven[0]
         left = self.current
+        seen = self._sightings[left]
+        other = self._sightings[backup]
         aligned = self._is_aligned(other, seen)
-        has_moved = move is not None and move.to == name
+        has_moved = move is not None and move.to == backup
         ends_playback = not (aligned or has_moved) and self._timeline.is_live
         if not self._is_dead(seen, GIVE_UP_TARGETS if ends_playback else DEAD_TARGETS):
             return None
         if reason is not Reason.FAILING and may_have_own_numbers(other.timeline or _UNKNOWN, self._timeline):
             aligned = False  # the encoder itself has failed, so what advances is no late copy of its stream
         self._bad_at[left] = now
-        self._adopt(name, origins)
-        return Move(name, left, reason, self.path, round(wall - now + seen.good_at, 1), aligned)
+        self._adopt(backup, origins)
+        return Move(backup, left, reason, self.path, round(wall - now + seen.good_at, 1), aligned)
+
+    def _best_backup(self, origins: Sequence[str], move: Move | None, now: float) -> str | None:
+        """Of the backups that disturb viewers least, the first that was seen to advance; None if none was."""
+        seen = self._sightings[self.current]
+        live = [other for other in self._backups(origins, now) if other.is_live]
+        aligned = [other for other in live if self._is_aligned(other, seen)]
+        up_to_date = [other for other in aligned if other.level_checks]
+        best = up_to_date or aligned or live
+        for other in best:
+            # The current origin must have had its chance since. After an outage of both, either may be asked first.
+            if other.proven_at <= seen.seen_at + _JUST_SEEN_S:
+                return other.origin
+        if move and move.playlist == self.path and any(other.origin == move.to for other in best):
+            return move.to  # the node that has moved the stream has seen it advance there
+        return None
 
     def _is_aligned(self, other: Sighting, current: Sighting) -> bool:
         """Whether an origin continues what viewers have. If they have nothing yet, the current origin counts."""
@@ -330,6 +360,7 @@ class PlaylistWatch:
 
     @property
     def _timeline(self) -> Timeline:
+        """The best known version, for its durations: that of viewers, of the current origin, or of any other."""
         known = (self.served, self._sightings.get(self.current), *self._sightings.values())
         return next((seen.timeline for seen in known if seen and seen.timeline), _UNKNOWN)
 
@@ -339,21 +370,26 @@ class PlaylistWatch:
 
     @property
     def _is_lost_track(self) -> bool:
-        """Whether it is neither video nor audio, has been live, and is now missing for all its viewers."""
+        """Whether it is an auxiliary track that has been live, and is now missing for all its viewers."""
+        if self.role is not Role.AUXILIARY or self.is_of_viewer:
+            return False
         seen = self._sightings.get(self.current)
-        was_live = self._is_served_live
-        return bool(self.is_auxiliary and was_live and not self.is_of_viewer and seen and seen.has_nothing)
+        return self._is_served_live and seen is not None and seen.has_nothing
 
     @property
-    def _is_silent(self) -> bool:
+    def _is_blank_alternative(self) -> bool:
         return self.is_alternative and self._timeline.is_blank
 
     @property
     def _only_follows(self) -> bool:
-        return bool(self.is_auxiliary) and not self._is_lost_track
+        """Whether it checks no origin itself, and goes wherever video and audio go."""
+        return self.role is Role.AUXILIARY and not self._is_lost_track
 
     def _with_usual_durations(self, origin: str, timeline: Timeline, now: float) -> Timeline:
-        """The segments of an ad break may be short. The first one of the programme after it is not late."""
+        """A timeline with the segment durations from before an ad break, if its own are shorter.
+
+        Else the first segment of the programme, say of 6 s after ads with segments of 2 s, would seem late.
+        """
         longest, at = self._longest.get(origin, (timeline, now))
         is_short = (
             timeline.segment_s < _SHORTER * longest.segment_s
@@ -373,7 +409,7 @@ class PlaylistWatch:
         return output if output and now - output.seen_at <= _FORGET_S else None
 
     def _with_output(self, origin: str, timeline: Timeline, now: float) -> Timeline:
-        """An MPD without a timeline, with what requests for its segments have shown."""
+        """Set `lacks_segments` of an MPD that lists no segments, by what requests for them have shown."""
         if not (timeline.is_live and timeline.end is None and (output := self._output(origin, now))):
             return timeline
         is_used = origin in (self.current, self.served.origin)
@@ -382,12 +418,11 @@ class PlaylistWatch:
         )
 
     def _latest(self, origin: str) -> Sighting | Served:
-        """What this node has seen at an origin, or in what other nodes have sent since."""
+        """The newest knowledge of an origin: its own answer, or else what viewers have got through other nodes."""
         seen = self._sightings.get(origin)
-        is_outdated = seen is None or (
-            origin == self.served.origin and seen.seen_at < self.served.seen_at - _OLD_S
-        )
-        return seen if seen and not is_outdated else self.served
+        if seen is None or (origin == self.served.origin and seen.seen_at < self.served.seen_at - _OLD_S):
+            return self.served
+        return seen
 
     def _seen_at(self, origin: str) -> float:
         return self._sightings[origin].seen_at if origin in self._sightings else -math.inf
@@ -408,7 +443,7 @@ class PlaylistWatch:
         return self._timeline.lead_s + targets * self._timeline.target_s
 
     def _sighting(self, origin: str, now: float) -> Sighting:
-        """What is known of an origin that answers now. Other nodes may have shown its playlist before."""
+        """Note that an origin answers now, and return its record. A new one begins with what viewers have from it."""
         seen = self._sightings.get(origin)
         if seen is None or not self._is_recent(seen, now):
             seen = self._sightings[origin] = Sighting(origin, now, now, now)
@@ -419,16 +454,22 @@ class PlaylistWatch:
         seen.seen_at = now
         return seen
 
-    def _others(
-        self, origins: Sequence[str], now: float, *, to_stand_in: bool = False
-    ) -> list[tuple[str, Sighting]]:
-        """The origins that might take over. Any may send a playlist that is not live, which affects nobody else."""
-        known = [(origin, self._sightings[origin]) for origin in origins if origin in self._sightings]
-        if not (self.is_evidence(self.current) or (to_stand_in and self._is_lost_track)):
-            known = [(name, seen) for name, seen in known if not (seen.timeline or _UNKNOWN).is_live]
-        if self._is_silent:  # that is not worth other numbers
-            known = [(name, seen) for name, seen in known if seen.problem is not Reason.RESTARTED]
-        return [(name, seen) for name, seen in known if name != self.current and self._is_recent(seen, now)]
+    def _backups(self, origins: Sequence[str], now: float, *, to_stand_in: bool = False) -> list[Sighting]:
+        """The other origins that have answered lately and might take over, in the order of `origins`."""
+        known = [
+            self._sightings[name] for name in origins if name != self.current and name in self._sightings
+        ]
+        backups = [seen for seen in known if self._is_recent(seen, now)]
+        # A live playlist decides where all viewers get their segments. So it may come from a backup only if the
+        # trouble is that of the stream. Any other playlist affects only the viewer who has requested it.
+        may_be_live = self.is_evidence(self.current) or (to_stand_in and self._is_lost_track)
+        if not may_be_live:
+            backups = [seen for seen in backups if not (seen.timeline or _UNKNOWN).is_live]
+        # A restarted origin has other segment numbers, which interrupts players.
+        # An alternative track that is merely blank does not justify that.
+        if self._is_blank_alternative:
+            backups = [seen for seen in backups if seen.problem is not Reason.RESTARTED]
+        return backups
 
     def _adopt(self, origin: str, origins: Sequence[str]) -> None:
         """Make an origin the current one. Its numbers count from now on."""
@@ -442,13 +483,13 @@ class PlaylistWatch:
         if seen := self._sightings.get(origin):
             seen.accept()
 
-    def _stand_in(self, origins: Sequence[str], now: float) -> str:
-        """An aligned origin that has more for viewers than the current one; empty if there is none."""
+    def _stand_in(self, origins: Sequence[str], now: float) -> str | None:
+        """If the current origin is in trouble, an aligned one that has more for viewers; None if there is none."""
         seen = self._sightings.get(self.current)
         if seen is None or not seen.trouble or not self._is_recent(seen, now):
-            return ""
-        ranked: list[tuple[int, str]] = []
-        for name, other in self._others(origins, now, to_stand_in=True):
+            return None
+        ranks: dict[str, int] = {}  # by origin; the lowest is the best
+        for other in self._backups(origins, now, to_stand_in=True):
             if other.timeline is None:
                 continue
             is_ahead = (
@@ -456,13 +497,14 @@ class PlaylistWatch:
             )
             has_ended = other.problem is Reason.ENDED and seen.problem is not Reason.ENDED
             if other.problem is None and other.is_live and (seen.problem or is_ahead):
-                ranked.append((0 if other.level_checks else 1, name))
+                ranks[other.origin] = 0 if other.level_checks else 1  # it goes on, at best without a lag
             elif has_ended and self._is_dead(seen) and continues(other.timeline, self._timeline, CHECK_MAX_S):
-                ranked.append((2, name))
+                ranks[other.origin] = 2  # it tells players that the stream is over
             elif other.problem is None and seen.has_nothing:
-                ranked.append((3, name))
-        return min(ranked, key=lambda pair: pair[0], default=(0, ""))[1]
+                ranks[other.origin] = 3  # it has any playlist at all
+        return min(ranks, key=ranks.__getitem__, default=None)
 
 
 def _wanted(origins: Sequence[str], move: Move | None) -> str:
+    """Where the cluster wants a stream: at the origin of its move, or else at the usual one."""
     return move.to if move and move.to in origins else origins[0]

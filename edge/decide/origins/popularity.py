@@ -29,8 +29,8 @@ _PREFERRED_FACTOR = 2.0
 _SHARE_MIN = 0.01  # a report that has decayed below this share is left out
 _DIGITS = re.compile(r"[0-9]+")
 
-# Node name, zone, decayed share of the report, that share times the node's weight, the report. A tuple, for there are
-# hundreds of them.
+# The report of one node: its name, its zone, the decayed share, that share times the node's weight, and the paths.
+# It is a plain tuple for speed, because there are hundreds.
 _Row = tuple[str, str, float, float, TopSegments]
 
 
@@ -67,6 +67,7 @@ def popular_rewinds(view: ClusterView, now: float, prefer: Sequence[str] = ()) -
 
 
 def _best_scores(rows: list[_Row], prefer: Sequence[str]) -> list[tuple[str, float]]:
+    """The `TRENDS_MAX` paths with the highest sums of weight * rate over all nodes, the highest first."""
     scores: dict[str, float] = {}
     get_score = scores.get  # looked up once: this loop is hot
     for _, _, _, weight, top in rows:
@@ -91,6 +92,7 @@ def stream_of(path: str) -> str:
 def _rows(
     view: ClusterView, now: float, paths_in: Callable[[Report[TopSegments]], TopSegments]
 ) -> Iterator[_Row]:
+    """The reports that count. An outdated one has the share exp(-outdated_s / `FADE_S`): 37% after 15 s."""
     me = view.node(view.self_name)
     weights: dict[tuple[str, str, str], float] = {}
     for node in view.nodes:
@@ -104,7 +106,8 @@ def _rows(
             continue
         audience = (member.zone, member.region, member.tags.get(LANGUAGES, ""))
         if (weight := weights.get(audience)) is None:
-            weight = weights[audience] = _weight(me.member, *audience) if me else _WEIGHT_OTHER
+            weight = _weight(me.member, *audience) if me else _WEIGHT_OTHER
+            weights[audience] = weight
         yield member.name, member.zone, share, share * weight, paths
 
 
@@ -118,6 +121,7 @@ def _weight(me: Member, zone: str, region: str, languages: str) -> float:
 
 
 def _trends(rows: list[_Row], prefer: Sequence[str]) -> tuple[Trend, ...]:
+    """The paths with the best scores, each with its rates by zone and the nodes that report it."""
     best = _best_scores(rows, prefer)
     zones: dict[str, dict[str, float]] = {path: {} for path, _ in best}
     names: dict[str, list[str]] = {path: [] for path, _ in best}

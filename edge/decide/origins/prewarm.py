@@ -18,11 +18,7 @@ _BURST_S = 2.0
 
 
 class ByteBudget:
-    """Limits prefetches to a number of bytes per second. A fetch is charged afterwards, when its size is known.
-
-    Args:
-        bytes_per_s: the usual rate.
-    """
+    """Limits prefetches to a number of bytes per second. A fetch is charged afterwards, when its size is known."""
 
     def __init__(self, bytes_per_s: float) -> None:
         self._bytes_per_s = bytes_per_s
@@ -45,8 +41,18 @@ class ByteBudget:
 @dataclass(slots=True)
 class _Rise:
     seen_at: float
-    score: float = 0.0  # when the stream last rose
+    baseline: float = 0.0  # the score when the stream last rose; it slowly follows a lower one
     ready_until: float = 0.0
+
+    def update(self, score: float, now: float) -> bool:
+        """Take a new score, and return whether it is a rise: after one to 10, the next is one to 15."""
+        if score < self.baseline:
+            self.baseline += (score - self.baseline) * (now - self.seen_at) / _FALL_S
+        self.seen_at = now
+        is_rising = score >= _RISE * self.baseline
+        if is_rising:
+            self.baseline = score
+        return is_rising
 
 
 class ReadyStreams:
@@ -70,11 +76,7 @@ class ReadyStreams:
         self._rises = {trend.path: self._rises.get(trend.path, _Rise(now)) for trend in streams}
         for trend in streams:
             rise = self._rises[trend.path]
-            if trend.score < rise.score:
-                rise.score += (trend.score - rise.score) * (now - rise.seen_at) / _FALL_S
-            rise.seen_at = now
-            if is_rising := trend.score >= _RISE * rise.score:
-                rise.score = trend.score
+            is_rising = rise.update(trend.score, now)
             is_here = me is not None and me.member.zone in dict(trend.zones)
             nodes = filter(None, map(view.node, trend.nodes))
             if is_rising or is_here or any(node.ratio >= _OVERFLOW_LOAD for node in nodes):

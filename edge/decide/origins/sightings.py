@@ -15,7 +15,7 @@ from edge.decide.origins.timelines import (
     has_advanced,
 )
 
-_DUE = 0.75  # segments; another node may have seen the last one earlier
+_DUE = 0.75  # segments, and not a whole one, because another node may have seen the last one earlier
 _STUCK_TARGETS = 2.5  # by then an aligned origin would have helped
 
 
@@ -30,8 +30,11 @@ class Stuck(NamedTuple):
 class NewestSegment(NamedTuple):
     """The newest segment that an origin has of an MPD without a timeline."""
 
-    uri: str  # empty: it has none of those that players request
-    is_on_time: bool
+    uri: str
+    is_on_time: bool  # it is the one that is due by the clock
+
+
+NO_SEGMENT = NewestSegment("", is_on_time=False)  # the origin has none of those that players request
 
 
 @dataclass(slots=True)
@@ -44,22 +47,23 @@ class Output:
     has_advanced: bool = False
 
     def on_newest(self, newest: NewestSegment | None, now: float) -> None:
-        """Record a probe. One without a clear result (None) does not change `has_stopped`."""
+        """Record a probe. After one without a clear result (None), the time since the last one does not count."""
         if newest is None:
             self.since += now - self.seen_at
-        elif newest.uri not in ("", self.newest.uri):
-            self.since = now
-            self.has_advanced = True
-        self.newest = newest or self.newest
+        else:
+            if newest != NO_SEGMENT and newest.uri != self.newest.uri:
+                self.since = now
+                self.has_advanced = True
+            self.newest = newest
         self.seen_at = now
 
     def has_stopped(self, segment_s: float, *, needs_proof: bool) -> bool:
         """Whether it writes nothing; with `needs_proof`, also if it lags and has not been seen to advance."""
         if self.newest.is_on_time:
             return False
-        return self.seen_at - self.since >= DEAD_TARGETS * segment_s or (
-            needs_proof and not self.has_advanced
-        )
+        if needs_proof and not self.has_advanced:
+            return True
+        return self.seen_at - self.since >= DEAD_TARGETS * segment_s
 
 
 @dataclass(slots=True)
@@ -70,7 +74,7 @@ class Served:
     origin: str = ""
     advanced_at: float = 0.0
     seen_at: float = 0.0  # of the latest fill
-    problem: Reason = Reason.FROZEN  # if nothing new comes
+    problem: Reason = Reason.FROZEN  # why the latest fill had no playlist; `FROZEN` if it had one
 
     def on_fill(self, problem: Reason, at: float) -> None:
         """A fill has ended, with or without a playlist."""
@@ -101,12 +105,13 @@ class Served:
     @property
     def trouble(self) -> Reason | None:
         """What was wrong at the latest fill of a live playlist, if anything."""
-        if not (self.timeline and self.timeline.is_live):
+        live = self.timeline
+        if not (live and live.is_live):
             return None
-        is_late = (
-            self.seen_at - self.advanced_at >= self.timeline.lead_s + DEAD_TARGETS * self.timeline.target_s
-        )
-        return self.problem if is_late or self.problem is not Reason.FROZEN else None
+        if self.problem is not Reason.FROZEN:
+            return self.problem
+        is_late = self.seen_at - self.advanced_at >= live.lead_s + DEAD_TARGETS * live.target_s
+        return Reason.FROZEN if is_late else None
 
     @property
     def late_at(self) -> float:
@@ -116,11 +121,9 @@ class Served:
     def is_due(self, now: float) -> bool:
         """Whether it is live, and should have a new segment by now."""
         live = self.timeline
-        return (
-            live is not None
-            and live.is_live
-            and now - self.advanced_at >= live.lead_s + _DUE * live.segment_s
-        )
+        if not (live and live.is_live):
+            return False
+        return now - self.advanced_at >= live.lead_s + _DUE * live.segment_s
 
     def stuck(self) -> Stuck | None:
         """Why viewers have got nothing new for too long; None if they have, or the playlist is not live."""
@@ -174,9 +177,9 @@ class Sighting:
         return self.problem or (Reason.FROZEN if self.is_standing else None)
 
     def on_answer(self, timeline: Timeline, served: Served, unmodified_s: float, *, is_current: bool) -> None:
-        """It had a version at `seen_at`. `unmodified_s` is what its header says; it counts for the first one only."""
-        advanced_at = self.advanced_at
-        failure = self.problem if self.has_nothing else None
+        """Judge the version that the origin had at `seen_at`. `unmodified_s` is its age by its header."""
+        advanced_before = self.advanced_at
+        failure_before = self.problem if self.has_nothing else None
         was_live = any(version and version.is_live for version in (self.timeline, served.timeline))
         is_progress = self._advance(timeline, unmodified_s)
         self.latest = timeline
@@ -184,14 +187,15 @@ class Sighting:
             self.proven_at = math.inf
         if not timeline.is_live and (was_live or self.problem is Reason.ENDED):
             self.problem = Reason.ENDED
+        elif served.can_continue(self.origin, timeline, self.seen_at):
+            self.problem = None
         else:
-            self.problem = (
-                None if served.can_continue(self.origin, timeline, self.seen_at) else Reason.RESTARTED
-            )
+            self.problem = Reason.RESTARTED
         is_behind = served.timeline is not None and served.timeline.is_after(timeline)
-        if is_current and is_behind and not self.problem:  # viewers have more, so it has not recovered
-            self.advanced_at = advanced_at
-            self.problem = failure
+        if is_current and is_behind and not self.problem:
+            # Viewers have got more from a stand-in. The origin has not recovered until it has caught up.
+            self.advanced_at = advanced_before
+            self.problem = failure_before
         elif is_progress and not self.problem:
             self.good_at = self.advanced_at
         self.level_checks = 0 if is_behind else self.level_checks + 1
@@ -208,7 +212,7 @@ class Sighting:
         if old and compare(timeline, old, now - self.advanced_at) is Version.OUTDATED:
             return False
         self.timeline = timeline
-        if old is None:
+        if old is None:  # there is nothing to compare, so only the header tells when it last advanced
             self.advanced_at = now - (unmodified_s if timeline.is_live and timeline.end is not None else 0.0)
         elif _has_new_media(timeline, old) or not timeline.is_live:
             self.advanced_at = now

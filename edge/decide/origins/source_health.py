@@ -27,7 +27,10 @@ _SOURCES_MAX = 1024
 
 @dataclass(slots=True)
 class _Delay:
-    """The time to an answer, smoothed."""
+    """The time to an answer, smoothed as TCP does it (RFC 6298).
+
+    The patience is the mean plus four deviations: 0.3 s for answers after 100 ms that vary by 50 ms.
+    """
 
     mean_s: float | None = None
     deviation_s: float = 0.0
@@ -105,7 +108,7 @@ class SourceHealth:
 
     @property
     def patience_s(self) -> float:
-        """How long to wait for a source before another one is asked as well. Few answers take so long (RFC 6298)."""
+        """How long to wait for a source before another one is asked as well. It allows for a miss at a far origin."""
         return max(self._delay.patience_s, _MISS_ROUND_TRIPS * (self._origin_rtt_s or 0.0))
 
     def may_hedge(self) -> bool:
@@ -139,8 +142,10 @@ class SourceHealth:
             self._breaker(name).record_failure(now, self.config, self.rng)
 
     def on_unreachable(self, node: str, now: float) -> None:
-        """No connection to a node was possible, which is its own fault in any case."""
-        if (breaker := self._breaker(node)).may_try(now) or breaker.trial_until > now:
+        """Pause a node that takes no connection. That is its own fault, so no comparison is needed."""
+        breaker = self._breaker(node)
+        is_on_trial = breaker.trial_until > now
+        if breaker.may_try(now) or is_on_trial:  # a running pause is not extended
             breaker.pause(now, self.config, self.rng)
 
     def on_no_result(self, source: str) -> None:

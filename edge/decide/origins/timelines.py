@@ -7,7 +7,9 @@ only while all signs agree that it is older, and one of the same origin only unt
 
 import math
 import re
+from collections.abc import Iterator
 from enum import Enum
+from itertools import islice
 from typing import NamedTuple
 
 DEAD_TARGETS = 1.5  # without a new segment for so long, an encoder breaks RFC 8216 §6.2.1
@@ -72,17 +74,22 @@ class Version(Enum):
 
 
 def continues(new: Timeline, old: Timeline, stalled_s: float) -> bool:
-    """Whether players can go on from `old`, which has not advanced for `stalled_s`, with another origin's version."""
+    """Whether players can go on from `old`, which has not advanced for `stalled_s`, with another origin's version.
+
+    Its numbers must be near the old ones, and it must have the same names for them.
+    """
     if new.epoch != old.epoch or new.is_empty:
         return False
     if new.end is None or old.end is None:
         return True
-    ahead = (new.end - old.end) / old.step
-    if new.epoch:  # both count from the same moment
+    if new.epoch:  # two MPDs that count seconds from the same moment
         return old.end - old.lead_s - new.end <= _LAG_MAX_S
-    if new.ends_at and old.ends_at:
-        offset = ahead - (new.ends_at - old.ends_at) / old.segment_s
-        is_near = abs(offset) < _NEAR and -ahead * old.segment_s <= _LAG_MAX_S
+    ahead = (new.end - old.end) / old.step  # segments
+    if (
+        new.ends_at and old.ends_at
+    ):  # an origin that merely lags is as far behind by its dates as by its numbers
+        ahead_by_date = (new.ends_at - old.ends_at) / old.segment_s
+        is_near = abs(ahead - ahead_by_date) < _NEAR and -ahead * old.segment_s <= _LAG_MAX_S
     else:
         missed = 0.0 if old.is_blank else stalled_s / old.segment_s  # gaps keep up with the time
         is_near = -_BEHIND_UNDATED <= ahead <= _NEAR + missed
@@ -91,21 +98,26 @@ def continues(new: Timeline, old: Timeline, stalled_s: float) -> bool:
 
 
 def extends(new: Timeline, old: Timeline, stalled_s: float) -> bool:
-    """Whether a version of the same origin only adds segments. Ads and corrected clocks change names and dates."""
+    """Whether a version of the same origin only adds segments.
+
+    Unlike `continues`, it ignores dates and the form of names, because ads and corrected clocks change these.
+    """
     if new.epoch != old.epoch or new.end is None or old.end is None or new.end < old.end:
         return False
-    has_same_name = _has_same_name(new, old)
-    return new.end - old.end <= _NEAR + stalled_s / _SHORTEST_S if has_same_name is None else has_same_name
+    if (has_same_name := _has_same_name(new, old)) is not None:
+        return has_same_name
+    return new.end - old.end <= _NEAR + stalled_s / _SHORTEST_S
 
 
 def _has_same_name(new: Timeline, old: Timeline) -> bool | None:
     """Whether both have one name for their last common segment; None if they have none in common."""
     common_end = int(min(new.end or 0, old.end or 0))
-    new_names, old_names = (
-        timeline.names[: max(0, len(timeline.names) + common_end - int(timeline.end or 0))]
-        for timeline in (new, old)
-    )
-    pairs = zip(reversed(new_names), reversed(old_names), strict=False)
+
+    def backwards(timeline: Timeline) -> Iterator[str]:
+        surplus = int(timeline.end or 0) - common_end  # segments that the other one does not have yet
+        return islice(reversed(timeline.names), surplus, None)
+
+    pairs = zip(backwards(new), backwards(old), strict=False)
     return next((name == other for name, other in pairs if name and other), None)
 
 
@@ -127,33 +139,36 @@ def compare(new: Timeline, old: Timeline, stalled_s: float, *, is_other_origin: 
     """Compare a new version with the old one, which had not advanced for `stalled_s` when the new one was fetched."""
     if new.is_empty and old.is_live and not old.is_empty and old.is_after(new):
         return Version.OUTDATED
-    once_dead = Version.RESTARTED if stalled_s >= DEAD_TARGETS * old.target_s else Version.OUTDATED
+    # A version that does not fit may be an old copy or a new beginning. It is believed once the old one is dead.
+    doubtful = Version.RESTARTED if stalled_s >= DEAD_TARGETS * old.target_s else Version.OUTDATED
     if is_other_origin and old.is_live and not continues(new, old, stalled_s):
-        return once_dead
+        return doubtful
     if not new.is_live:
         return Version.NEWER
     if new.epoch != old.epoch:
-        return Version.RESTARTED if new.epoch > old.epoch or new.published > old.published else once_dead
+        return Version.RESTARTED if new.epoch > old.epoch or new.published > old.published else doubtful
     if new.period_s > old.period_s:
         return Version.NEWER
-    if not old.is_after(new):
+    if not old.is_after(new):  # it lacks no segment, so only the date of an MPD can show that it is older
         is_earlier = (new.end or 0) <= (old.end or 0) and 0 < new.published < old.published
-        may_lag = (
-            stalled_s <= old.target_s and old.published - new.published <= _BEHIND_UNDATED * old.target_s
-        )
+        earlier_s = old.published - new.published
+        may_lag = stalled_s <= old.target_s and earlier_s <= _BEHIND_UNDATED * old.target_s
         return Version.OUTDATED if is_earlier and may_lag else Version.NEWER
-    if is_other_origin:  # it is aligned, and will catch up
-        return Version.OUTDATED if old.is_live and stalled_s <= _LAG_MAX_S else once_dead
-    # No valid MPD takes back what was available. A server that lags may date each MPD when it is requested.
+    # It ends before the old one.
+    if is_other_origin:  # that origin is aligned, and will catch up
+        return Version.OUTDATED if old.is_live and stalled_s <= _LAG_MAX_S else doubtful
+    # Lower numbers with a later date or other names show a restart. An MPD must also have gone back far, because a
+    # server that lags may date each MPD when it is requested.
     is_later_mpd = new.published > old.published and not continues(new, old, stalled_s)
     is_later = is_later_mpd or new.ends_at > old.ends_at > 0
     is_new_server = stalled_s > 0 and (is_later or _has_same_name(new, old) is False)
-    return Version.RESTARTED if is_new_server else once_dead
+    return Version.RESTARTED if is_new_server else doubtful
 
 
 def lost_s(new: Timeline, old: Timeline, stalled_s: float) -> float:
-    """For how much of the time between two versions the encoder has written nothing."""
-    return stalled_s - ((new.end or 0.0) - (old.end or 0.0)) / new.step * max(new.segment_s, old.segment_s)
+    """For how much of the `stalled_s` between two versions the encoder has written nothing."""
+    added_segments = ((new.end or 0.0) - (old.end or 0.0)) / new.step
+    return stalled_s - added_segments * max(new.segment_s, old.segment_s)
 
 
 def may_have_restarted(new: Timeline, old: Timeline, stalled_s: float, unseen_s: float) -> bool:
@@ -165,10 +180,13 @@ def may_have_restarted(new: Timeline, old: Timeline, stalled_s: float, unseen_s:
     if not (new.segments and new.is_after(old)):
         return False
     added = (new.end or 0.0) - (old.end or 0.0)
-    if added * min(new.segment_s, _SHORTEST_S) > 2 * stalled_s + _BEHIND_UNDATED * new.target_s:
+    added_min_s = added * min(new.segment_s, _SHORTEST_S)
+    if added_min_s > 2 * stalled_s + _BEHIND_UNDATED * new.target_s:  # far more than fits into the time
         return True
     has_paused = lost_s(new, old, stalled_s) >= PAUSE_TARGETS * new.target_s
-    return has_paused and added < new.segments <= 1 + 2 * unseen_s / new.segment_s
+    lists_old_numbers = added < new.segments
+    may_all_be_new = new.segments <= 1 + 2 * unseen_s / new.segment_s
+    return has_paused and lists_old_numbers and may_all_be_new
 
 
 def is_aligned(timeline: Timeline, other: Timeline) -> bool:

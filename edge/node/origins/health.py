@@ -54,19 +54,26 @@ class OriginMonitor:
         ]
 
     async def _report(self) -> None:
+        """Emit an event whenever an origin goes down or comes up."""
         while True:
             now = time.monotonic()
             origins = self.upstreams.states
             self._down.intersection_update(origins)
             for state, (_, pool) in origins.items():
-                if (is_up := pool.is_up(state)) == (state in self._down):
-                    self._down ^= {state}
-                    text = f"origin {state.server.name} is {'up' if is_up else f'down: {_reason(state)}'}"
-                    event_type = GossipEvent if is_up else UrgentEvent
-                    self.on_event(event_type("origin", state.server.name, text, now))
+                name = state.server.name
+                is_up = pool.is_up(state)
+                if is_up and state in self._down:
+                    self._down.remove(state)
+                    self.on_event(GossipEvent("origin", name, f"origin {name} is up", now))
+                elif not is_up and state not in self._down:
+                    self._down.add(state)
+                    self.on_event(
+                        UrgentEvent("origin", name, f"origin {name} is down: {_reason(state)}", now)
+                    )
             await asyncio.sleep(REPORT_EVERY_S)
 
     async def _probe_untried(self) -> None:
+        """Probe paused origins that get no fills. Without health checks, they would count as down for ever."""
         while True:
             await asyncio.sleep(REPORT_EVERY_S)
             for state, (service, _) in self.upstreams.states.items():
@@ -74,6 +81,7 @@ class OriginMonitor:
                     self.upstreams.by_service[service].probe_if_due(state)
 
     async def _check_all(self) -> None:
+        """Keep one task of health checks running for each origin."""
         timeout = aiohttp.ClientTimeout(total=self.config.check_timeout_s)
         # A new connection for each check: an open one may lead to a server that has left this address.
         connector = aiohttp.TCPConnector(force_close=True)

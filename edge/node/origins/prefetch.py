@@ -89,14 +89,13 @@ class JobRunner:
     config: Config  # all settings
     cache: NodeCache  # fetches the objects
     backend: Backend  # knows which ones are stored
-    is_behind: Callable[[], bool]  # see `SessionRate`
+    is_behind: Callable[[], bool]  # whether the node is too busy for prefetches
 
     def __post_init__(self) -> None:
         settings = self.config.prewarm
+        bytes_per_s = settings.kbps * 1000 / 8
         self._limits = {
-            is_announced: _Limits(
-                ByteBudget(settings.kbps * 1000 / 8), asyncio.Semaphore(settings.concurrency)
-            )
+            is_announced: _Limits(ByteBudget(bytes_per_s), asyncio.Semaphore(settings.concurrency))
             for is_announced in (True, False)
         }
         self._unused_max_bytes = settings.store_share * self.config.cache.memory_bytes
@@ -130,7 +129,10 @@ class JobRunner:
         await self._follow(job, job.path, _DEPTH)
 
     async def _follow(self, job: Job, path: str, depth: int) -> None:
-        """Fetch an object, and follow each of its links for as long as it has that link."""
+        """Fetch an object, and again whenever `_pause_s` says so. Do the same for its links, `depth` levels deep.
+
+        Each link has a task, which is cancelled when a new version of the playlist no longer lists it.
+        """
         links: dict[str, asyncio.Task[None]] = {}
         ttl_min_s = 0.0
         async with asyncio.TaskGroup() as group:
@@ -139,7 +141,8 @@ class JobRunner:
                 result = await self._fetch(job, path, ttl_min_s)
                 job.note(path, result.problem)
                 lead_s = _LEAD_S + time.monotonic() - started_at
-                linked = result.linked if depth and (job.is_announced or not result.reason) else ()
+                follows_links = depth > 0 and (job.is_announced or not result.reason)
+                linked = result.linked if follows_links else ()
                 for gone in links.keys() - linked:
                     links.pop(gone).cancel()
                 for link in linked:
@@ -149,7 +152,7 @@ class JobRunner:
                 if (pause_s := _pause_s(job, result, lead_s)) is None:
                     return
                 await asyncio.sleep(pause_s)
-                ttl_min_s = lead_s + _LEAD_S
+                ttl_min_s = lead_s + _LEAD_S  # the copy is still just fresh, and has to be revalidated anyway
 
     async def _fetch(self, job: Job, path: str, ttl_min_s: float) -> PrewarmResult:
         """Fetch one object as soon as the limits allow, and count it."""
@@ -166,7 +169,8 @@ class JobRunner:
             limits.waiting -= 1
 
     async def _fetch_in_turn(self, job: Job, path: str, limits: _Limits, ttl_min_s: float) -> PrewarmResult:
-        # A playlist that waited for segments would expire meanwhile.
+        """Wait until no limit is reached, and fetch the object. A wait is counted once."""
+        # A playlist does not queue behind segments, because it would expire meanwhile.
         is_urgent = kind_of(path) is Kind.PLAYLIST and not job.is_announced
         key = self.cache.services.key_of(path)
         has_waited = False
@@ -186,6 +190,7 @@ class JobRunner:
             await asyncio.sleep(_LIMIT_WAIT_S)
 
     def _is_wanted(self, job: Job, path: str) -> bool:
+        """Whether a path is valid, and is announced or worth prefetching."""
         services = self.cache.services
         if not services.text_of(path):
             return False
@@ -197,17 +202,18 @@ class JobRunner:
         is_stored = not job.keeps_fresh and key.kind in MEDIA and self.backend.holds(path)
         return key.service.prewarm and not (is_stored or self.has_failed(path))
 
-    def _reached_limit(self, job: Job, limits: _Limits) -> str:
+    def _reached_limit(self, job: Job, limits: _Limits) -> str | None:
+        """The limit that holds a job back, as named in `PrewarmCounters.refused`; None if it may fetch."""
         if self.is_behind():
             return "busy"
         if not limits.budget.has_bytes(time.monotonic()):
             return "budget"
         if job.is_announced:
-            return ""
+            return None
         unused_bytes = sum(
             segment.size_bytes for segment in self.unused.values() if not segment.job.is_announced
         )
-        return "store" if unused_bytes >= self._unused_max_bytes else ""
+        return "store" if unused_bytes >= self._unused_max_bytes else None
 
     def _count(self, job: Job, path: str, result: PrewarmResult) -> None:
         counters = self.counters
@@ -225,16 +231,14 @@ class JobRunner:
 
 
 def _pause_s(job: Job, result: PrewarmResult, lead_s: float) -> float | None:
-    """Seconds until an object is fetched again; None if it is not."""
+    """Seconds until an object is fetched again: to retry it, or `lead_s` before it expires. None: never."""
     if not job.keeps_fresh:
-        may_succeed = (
-            job.is_announced and result.reason in _PASSING and time.monotonic() + RETRY_S < job.until
-        )
-        return RETRY_S if may_succeed else None
+        has_time = time.monotonic() + RETRY_S < job.until
+        return RETRY_S if job.is_announced and result.reason in _PASSING and has_time else None
     if result.problem:
         return RETRY_S + _LEAD_S
     if result.ttl_s == math.inf:
         return None
-    return (
-        _PAUSE_STALE_S if result.ttl_s <= 0 else min(_PAUSE_MAX_S, max(_PAUSE_MIN_S, result.ttl_s - lead_s))
-    )
+    if result.ttl_s <= 0:
+        return _PAUSE_STALE_S
+    return min(_PAUSE_MAX_S, max(_PAUSE_MIN_S, result.ttl_s - lead_s))

@@ -62,16 +62,16 @@ class PeerAuth:
         return field.isascii() and any(hmac.compare_digest(expected, field) for expected in valid)
 
     def is_peer(self, field: str, address: str) -> bool:
-        """Whether a node has sent a request with this value of the field from this address.
-
-        Without keys, anybody can compute the value. But then all nodes are on one machine.
-        """
+        """Whether a request with this value of `peer_auth.HEADER`, from this address, is from a node."""
         if field.isascii() and hmac.compare_digest(field, self.own_field):
             return True
         ring = self.keys.ring
         source = peer_auth.verify_header(field, ring, self.cluster, self.name, self.wall())
-        if ring.secret or not source:
-            return source != ""
+        if not source:
+            return False
+        if ring.secret:
+            return True
+        # Without keys, anybody can compute the value. But then all nodes are on one machine, so the address tells.
         view = self.view()
         own_hosts = (urlsplit(node.member.public).hostname for node in view.nodes)
         is_member = source != self.name and view.node(source) is not None
@@ -96,14 +96,7 @@ class FillSources:
         failing: Collection[str] = (),
         order: Order = Order.USUAL,
     ) -> Iterator[FillSource]:
-        """Yield the sources for an object, in order.
-
-        Args:
-            path: path of the object.
-            hops: names of the nodes that have forwarded the request so far.
-            failing: names of nodes that are passed over; "" for the origin.
-            order: whom to ask before the origin.
-        """
+        """As `fill_sources`, but the `failing` nodes come last. The name "" stands for the origin."""
         asked = set()
         view = without_failing(self._recent_view(), failing)
         for source in fill_sources(view, path, hops, order=order, shield_zone=self.shield_zone):

@@ -85,7 +85,7 @@ def test_another_request_may_try_if_the_first_has_no_result():
     assert pool.choose("/1", 14.0).server == BACKUP
     assert pool.choose("/1", 15.0).server == A
     pool.on_request(state_of(pool, A), 15.0)
-    pool.on_abort(state_of(pool, A))
+    state_of(pool, A).on_abort()
     assert pool.choose("/1", 15.1).server == A
 
 
@@ -176,7 +176,7 @@ def test_no_failed_origin_is_chosen_while_a_healthy_one_exists(check_path, data)
             case "request":
                 pool.on_request(state, now)
             case "abort":
-                pool.on_abort(state)
+                state.on_abort()
             case _:
                 pool.on_check(state, result == "pass", now)
         chosen = pool.choose("/1", now)
