@@ -1,1 +1,26 @@
-"""The subject "viewers" of `edge.decide`."""
+"""Viewers: how many there are, where they are, and how well they play.
+
+HTTP has no viewers, only requests. A proxy may spread those of one viewer over several nodes, so the counts of nodes
+do not add up. Many viewers may share an address, and one client can invent any number of sessions. Few players report
+a stall, and a viewer who has lost the connection reports nothing. Nor may a large audience cost much more to measure.
+
+So each process keeps a small record of each viewer, and learns the rest from samples. Samples are chosen by a hash of
+the viewer's name. For the count, all nodes use the same hash, and so can find the viewers that they have in common.
+
+For example, two nodes each count 2,560 viewers. The census wants about 512 entries, so each node lists the clients in
+the lowest tenth of all hashes, about 256. If half of these are on both lists, a client counts 0.75 at a node on
+average: 1 or 1/2. That share applies to the unlisted ones too. Each node then has 1,920 viewers, and the cluster has
+3,840, not 5,120.
+
+Each question has its files, best read in this order. They are in the package `viewers` of the layer in front.
+
+How many?  `state`: `active` (who counts here), `players` (several behind one name), `refused`, `counts` (the lists).
+           Here: `census`. `node`: `census` asks for the lists, and `shared_viewers` corrects the load of a node.
+Where?     Here: `places` (the operator's table), `sites` (the nearest zone), `restrictions` (who may watch).
+           `public`: `proxies` finds the address, and `geo` and `geoip` its place.
+How well?  `state`: `session_health` models a player's buffer from its requests. `public`: `health` follows a sample
+           of sessions. Here: `vanished` finds those who are cut off, `health` adds up, and `path_quality` compares
+           the paths from places to zones, for reroutes.
+           Players that report by themselves (CMCD) go through `quality` in `public`, in `state`, and here, where
+           their reports become bitrate caps.
+"""

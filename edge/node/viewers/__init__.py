@@ -1,1 +1,4 @@
-"""The subject "viewers" of `edge.node`."""
+"""The background tasks that combine the viewers of all processes and nodes.
+
+`edge.decide.viewers` explains the subject.
+"""

@@ -1,1 +1,1 @@
-"""The subject "origins" of `edge.public`."""
+"""Lets the cache fill from other nodes, and recognises their requests. `edge.decide.origins` explains the subject."""

@@ -1,1 +1,1 @@
-"""The subject "viewers" of `edge.state`."""
+"""What one process remembers of its viewers, in bounded tables. `edge.decide.viewers` explains the subject."""
