@@ -145,6 +145,7 @@ class Candidates:
         return viewers / capacity if capacity else 0.0
 
     def _limit_for(self, mean_load: float) -> float:
+        """`assigned_bound` times a mean load, such as 60% for 50%; but between `IDLE_LOAD` and the full load."""
         if not mean_load:
             return 0.0
         policy = self.policy
@@ -160,9 +161,9 @@ class Candidates:
             limit = self._limit_for(mean_load)
             is_busy = query.viewer and mean_load >= BUSY_SHARE * self.policy.full_load
             for group in tier.groups:
-                if is_busy and (choice := self._choose_evenly(tier, group, (query, new), limit, mean_load)):
+                if is_busy and (choice := self._choose_evenly(tier, group, query, new, mean_load)):
                     return choice
-                if choice := self._choose(tier, group, (query, new), limit):
+                if choice := self._choose(tier, group, query, new, limit):
                     return choice
         return None
 
@@ -174,10 +175,14 @@ class Candidates:
             return None
         tier = self.layout.all_nodes("all nodes are full")
         limit = max(IDLE_LOAD, self._bound * sum(loads) / len(loads))
-        return self._choose(tier, tier.groups[0], (query, new), limit)
+        return self._choose(tier, tier.groups[0], query, new, limit)
 
     def offload_reason(self, node: int, query: RouteQuery, limit: float) -> str:
-        """Why a node leaves this viewer to others, if any other can take them; empty if it does not."""
+        """Why a node leaves this viewer to others, if any other can take them; empty if it does not.
+
+        It leaves the share (load - mean) / (limit - mean) of all viewers: 80% at a load of 58%, if the mean is 50%
+        and the limit 60%.
+        """
         mean_load = self._mean_load(limit)
         if self.loads[node] > mean_load and query.viewer:
             factor = multiplier(self.layout.names[node])
@@ -191,10 +196,10 @@ class Candidates:
         return limit / self._bound
 
     def _choose_evenly(
-        self, tier: Tier, group: Group, request: tuple[RouteQuery, bool], limit: float, mean_load: float
+        self, tier: Tier, group: Group, query: RouteQuery, new: bool, mean_load: float
     ) -> Choice | None:
         """In a busy tier: a first node of the path up to the mean load, or else the best of the viewer's few."""
-        query, new = request
+        limit = self._limit_for(mean_load)
         loads = self.loads
         path = query.path
         busy_limit = min(limit, mean_load + BUSY_MARGIN)
@@ -204,65 +209,58 @@ class Candidates:
         for rank, node in enumerate(order[:BUSY_RANKS], 1):
             if loads[node] < busy_limit and self._accepts(node, new):
                 return Choice(self, tier, part, node, rank, limit, busy_limit=busy_limit)
-        node = -1
+        # Compare two nodes that the viewer's hash picks, and more while none of them is below the mean.
+        best: int | None = None
         lowest = limit
         for pick in range(BUSY_PICKS):
             viewer_hash = (viewer_hash + 1) * _REHASH & MASK
             other = group.node_at(viewer_hash / _HASH_RANGE)
             if loads[other] < lowest and self._accepts(other, new):
-                node = other
+                best = other
                 lowest = loads[other]
             if pick and lowest < mean_load:
                 break
-        if node < 0:
+        if best is None:
             return None
-        rank = self.layout.order(group, path).index(node) + 1
+        rank = self.layout.order(group, path).index(best) + 1
         note = "; the zone is busy, so viewers are spread"
-        return Choice(self, tier, group, node, rank, limit, note, busy_limit=busy_limit, is_spread=True)
+        return Choice(self, tier, group, best, rank, limit, note, busy_limit=busy_limit, is_spread=True)
 
     def _accepts(self, node: int, new: bool) -> bool:
         return not new or self.loads[node] < self.new_viewer_limits[node]
 
-    def _choose(
-        self, tier: Tier, group: Group, request: tuple[RouteQuery, bool], limit: float
-    ) -> Choice | None:
+    def _choose(self, tier: Tier, group: Group, query: RouteQuery, new: bool, limit: float) -> Choice | None:
         """Choose a node of a group. Nodes that leave the viewer to others are used if there is no other."""
-        if group.slices and (viewer := request[0].viewer):
-            part = group.slices[crc32(viewer.encode(errors="replace")) * len(group.slices) >> 32]
-            if choice := self._first_or_second(tier, part, request, limit):
+        if query.viewer:
+            if group.slices:
+                part = group.slices[crc32(query.viewer.encode(errors="replace")) * len(group.slices) >> 32]
+                if choice := self._first_or_second(tier, part, query, new, limit, may_offload=True):
+                    return choice
+            if choice := self._first_or_second(tier, group, query, new, limit, may_offload=True):
                 return choice
-        choice = self._first_or_second(tier, group, request, limit)
-        if choice or not request[0].viewer:
-            return choice
-        return self._first_or_second(tier, group, request, limit, allow_offloading=False)
+        return self._first_or_second(tier, group, query, new, limit, may_offload=False)
 
     def _first_or_second(
-        self,
-        tier: Tier,
-        group: Group,
-        request: tuple[RouteQuery, bool],
-        limit: float,
-        allow_offloading: bool = True,
+        self, tier: Tier, group: Group, query: RouteQuery, new: bool, limit: float, *, may_offload: bool
     ) -> Choice | None:
         """The first usable node by hash, or the second if that is clearly less loaded."""
-        query, new = request
         loads = self.loads
         new_limits = self.new_viewer_limits
-        mean_load = self._mean_load(limit) if allow_offloading and query.viewer else math.inf
-        first = -1
+        offload_from = self._mean_load(limit) if may_offload else math.inf
+        first: int | None = None
         first_rank = 0
         path = query.path
         for rank, node in enumerate(group.orders.get(path) or self.layout.order(group, path), 1):
             load = loads[node]
             if load >= limit or (new and load >= new_limits[node]):
                 continue
-            if load > mean_load and self.offload_reason(node, query, limit):
+            if load > offload_from and self.offload_reason(node, query, limit):
                 continue
-            if first < 0:
+            if first is None:
                 first = node
                 first_rank = rank
             elif load < loads[first] - self.policy.hysteresis:
                 return Choice(self, tier, group, node, rank, limit, f"; choice {first_rank} is busier")
             else:
                 break
-        return Choice(self, tier, group, first, first_rank, limit) if first >= 0 else None
+        return None if first is None else Choice(self, tier, group, first, first_rank, limit)

@@ -4,9 +4,10 @@ import math
 
 from edge.decide.overload.policy import is_last_resort, last_resort_reason
 from edge.decide.overload.thresholds import RESTRICTED_LOAD
-from edge.decide.routing.candidates import Candidates, Choice
+from edge.decide.routing.candidates import Choice
 from edge.decide.routing.query import Candidate, Explanation, RouteQuery
 from edge.decide.routing.table import RoutingTable
+from edge.decide.routing.tiers import Tier
 from edge.model import Status
 from edge.state.view import NodeView
 
@@ -31,6 +32,7 @@ def explain(table: RoutingTable, query: RouteQuery) -> Explanation:
 
 
 def _explain_node(table: RoutingTable, query: RouteQuery, choice: Choice | None, node: NodeView) -> Candidate:
+    """The verdict on one node: the first of the rules of `Candidates` that has taken it or ruled it out."""
     member = node.member
     if why := _why_unavailable(node):
         return Candidate(member.name, member.zone, member.isp, node.ratio, None, 0, why)
@@ -42,13 +44,9 @@ def _explain_node(table: RoutingTable, query: RouteQuery, choice: Choice | None,
         if is_last_resort(node):
             verdict = f"{last_resort_reason(node)}: used only if no other node can take the viewer"
         return Candidate(member.name, member.zone, member.isp, load, None, 0, verdict)
-    tiers = candidates.layout.tiers(query)
-    if not any(tier is choice.tier for tier in tiers):
-        tiers = (choice.tier,)  # all tiers were full, so the choice was made from all nodes
-    position = next(i for i, tier in enumerate(tiers) if candidates.layout.zone_of[index] in tier.zones)
-    distance = position - next(i for i, tier in enumerate(tiers) if tier is choice.tier)
-    limit = candidates.load_limit(tiers[position]) if distance else choice.load_limit
-    group = next(group for group in tiers[position].groups if index in group.nodes)
+    tier, distance = _tier_of(index, query, choice)
+    limit = candidates.load_limit(tier) if distance else choice.load_limit
+    group = next(group for group in tier.groups if index in group.nodes)
     is_divided = any(part is choice.group for part in group.slices)
     if is_divided and index in choice.group.nodes:
         group = choice.group
@@ -66,15 +64,24 @@ def _explain_node(table: RoutingTable, query: RouteQuery, choice: Choice | None,
     elif group is not choice.group:
         verdict = f"not in isp {query.isp}" if query.isp else "not preferred"
     else:
-        verdict = _why_not_in_group(candidates, query, choice, (index, rank))
+        verdict = _why_not_in_group(query, choice, index, rank)
     return Candidate(member.name, member.zone, member.isp, load, limit, rank, verdict)
 
 
-def _why_not_in_group(
-    candidates: Candidates, query: RouteQuery, choice: Choice, node: tuple[int, int]
-) -> str:
-    """Why another node of the same group was chosen; `node` is index and rank."""
-    index, rank = node
+def _tier_of(index: int, query: RouteQuery, choice: Choice) -> tuple[Tier, int]:
+    """The tier of a node, and how many tiers it is farther away than the chosen node; negative if it is nearer."""
+    layout = choice.candidates.layout
+    tiers = layout.tiers(query)
+    chosen = next((i for i, tier in enumerate(tiers) if tier is choice.tier), None)
+    if chosen is None:  # all tiers were full, so the choice was made from all nodes
+        return choice.tier, 0
+    position = next(i for i, tier in enumerate(tiers) if layout.zone_of[index] in tier.zones)
+    return tiers[position], position - chosen
+
+
+def _why_not_in_group(query: RouteQuery, choice: Choice, index: int, rank: int) -> str:
+    """Why another node of the same group was chosen."""
+    candidates = choice.candidates
     if choice.busy_limit < math.inf:
         if candidates.loads[index] >= choice.busy_limit:
             return "above the mean load of a busy zone"

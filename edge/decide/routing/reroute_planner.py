@@ -96,7 +96,10 @@ class Situation(NamedTuple):
         return there.is_better(here, standard_errors)
 
     def is_bad(self, reroute: Reroute) -> bool:
-        """Whether those who stay do badly, or cannot reach their zone at all."""
+        """Whether those who stay do badly, or cannot reach their zone at all.
+
+        The latter shows only by comparison: if 8 of 16 groups have moved and give 40 samples, the other 8 should too.
+        """
         here = self.stats(reroute, reroute.bad_zone)
         staying = len(reroute.staying)
         elsewhere = sum(self.stats(reroute, target.source).addresses for target in reroute.used)
@@ -111,36 +114,41 @@ class Situation(NamedTuple):
         )
 
     def group_size(self, reroute: Reroute) -> float:
-        """The viewers in one group."""
+        """The viewers in one group. No node sees those at CDNs, so their groups are left out."""
         sources = (reroute.bad_zone, *(target.source for target in reroute.targets))
         at_cdns = sum(len(target.groups) for target in reroute.targets if target.cdn)
         viewers = sum(self.stats(reroute, source).viewers for source in sources)
         return max(1.0, viewers) / max(1, reroute.groups - at_cdns)
 
     def room(self, reroute: Reroute, source: str, load: float) -> int:
-        """How many more groups fit into a zone up to a load, with all who are on their way; negative above it."""
+        """How many more groups fit into a zone up to a load, with all who are on their way; negative above it.
+
+        With a capacity of 1,000, 500 viewers and 100 on their way, four groups of 50 fit up to a load of 0.8.
+        """
         if source.startswith(CDN_PREFIX):
             return GROUPS_MAX  # steering keeps within its bound
         zone = self.loads.get(source, ZoneLoad())
-        # Viewers of other zones make room a step ahead of those who return.
+        # A target keeps room for the next step of its own viewers who return there from another reroute.
         ahead = 0 if source == reroute.bad_zone else _RETURN_GROUPS_MAX
         coming = sum(self._coming(other, source, ahead) for other in self.reroutes.values())
         return math.floor((load * zone.capacity - zone.viewers - coming) / self.group_size(reroute))
 
     def share_of_room(self, reroute: Reroute, source: str, load: float) -> int:
         """One place's part of `room`. The others that use a zone may take a step at the same moment."""
+        room = self.room(reroute, source, load)
+        if source.startswith(CDN_PREFIX):
+            return room
         places = {reroute.place} | {
             other.place
             for other in self.reroutes.values()
             for target in other.used
             if target.source == source
         }
-        room = self.room(reroute, source, load)
-        if source.startswith(CDN_PREFIX):
-            return room
+        # Both room and excess are rounded away from 0, so that each place can move at least one group.
         return math.ceil(room / len(places)) if room > 0 else room // len(places)
 
     def _coming(self, reroute: Reroute, zone: str, ahead: int) -> float:
+        """The viewers who are assigned to a zone but have not arrived. In a return, `ahead` more groups count."""
         if zone == reroute.bad_zone:
             groups = len(reroute.staying)
             if reroute.phase is Phase.RETURNING:
@@ -180,25 +188,31 @@ def _leave_target(reroute: Reroute, seen: Situation) -> Reroute | None:
 
 
 def _give_up_groups(reroute: Reroute, seen: Situation, target: Target, count: int) -> Reroute | None:
-    """Make room at a target: by a return if that is enough, else with another target, else on the old path."""
+    """Take `count` groups from a target that is too full; None if none of them has anywhere to go."""
+    # Best is a step of the return that is due anyway, if it takes enough groups from this target.
     back = _step_back(reroute, seen)
     if back and sum(group in back.staying for group in target.groups) >= count:
         return back
-    fewer = _with_target(reroute, replace(target, groups=target.groups[:-count]), Phase.MOVED)
-    moved = _add_groups(fewer, seen, target.groups[-count:])
+    # Else they go to another target that has helped, or try a new one.
+    kept = target.groups[:-count]
+    given_up = target.groups[-count:]
+    fewer = _with_target(reroute, replace(target, groups=kept), Phase.MOVED)
+    moved = _add_groups(fewer, seen, given_up)
     if not (moved or _on_trial(reroute)):
-        moved = _begin_trial(fewer, seen, target.groups[-count:])
+        moved = _begin_trial(fewer, seen, given_up)
     step = moved or fewer
+    # The rest go back to the bad zone as far as they fit there, and otherwise stay where they are.
+    unplaced = [group for group in target.groups if group in step.staying]
+    returning = unplaced[: max(0, seen.room(reroute, reroute.bad_zone, 1.0))]
+    if not (moved or returning):
+        return None
     # A return goes on, or those who are back would be moved again.
     phase = Phase.RETURNING if reroute.phase is Phase.RETURNING else step.phase
-    # What fits neither there nor into the bad zone has to stay.
-    left = [group for group in target.groups if group in step.staying]
-    home = left[: max(0, seen.room(reroute, reroute.bad_zone, 1.0))]
-    kept = (*target.groups[:-count], *left[len(home) :])
-    return _with_target(step, replace(target, groups=kept), phase) if moved or home else None
+    return _with_target(step, replace(target, groups=(*kept, *unplaced[len(returning) :])), phase)
 
 
 def _end_trial(reroute: Reroute, seen: Situation) -> Reroute | None:
+    """Judge the target on trial. If it is better, more groups follow. If its time is up, the next one is tried."""
     if (target := _on_trial(reroute)) is None:
         return None
     if seen.is_better(reroute, target):
@@ -207,16 +221,17 @@ def _end_trial(reroute: Reroute, seen: Situation) -> Reroute | None:
             return replace(judged, phase=Phase.RETURNING)
         return _move_more(judged, seen) or judged
     has_samples = seen.stats(reroute, target.source).addresses >= _TRIAL_VIEWERS
-    if seen.now < reroute.changed_at + _TRIAL_S * (1 if has_samples else 2) or not seen.needs_move(reroute):
+    trial_s = _TRIAL_S if has_samples else 2 * _TRIAL_S
+    if seen.now < reroute.changed_at + trial_s or not seen.needs_move(reroute):
         return None
     reroute = _with_verdict(reroute, target, seen, has_helped=False)
     return _begin_trial(reroute, seen, _movable(reroute)) or replace(reroute, phase=Phase.STAYING)
 
 
 def _move_more(reroute: Reroute, seen: Situation) -> Reroute | None:
-    """Double the groups that have moved. After a relapse, only undo one step of the return."""
+    """Double the groups that have moved: 1, 2, 4, 8. After a relapse, only undo one step of the return."""
     staying = len(reroute.staying)
-    if reroute.phase is Phase.RETURNING:
+    if reroute.phase is Phase.RETURNING:  # a move during a return is a relapse
         reroute = replace(reroute, relapses=reroute.relapses + 1)
     if reroute.relapses:
         is_needed = seen.is_bad(reroute)
@@ -226,9 +241,9 @@ def _move_more(reroute: Reroute, seen: Situation) -> Reroute | None:
         is_needed = seen.needs_move(reroute)
         pause_s = _MOVE_EVERY_S
         count = max(1, reroute.groups - staying)
-    if not is_needed or (reroute.used and (staying == 1 or seen.now < reroute.changed_at + pause_s)):
+    if not is_needed or _on_trial(reroute):
         return None
-    if _on_trial(reroute):
+    if reroute.used and (staying == 1 or seen.now < reroute.changed_at + pause_s):  # one group always stays
         return None
     groups = _movable(reroute)
     if step := _add_groups(reroute, seen, groups[:count]) or _begin_trial(reroute, seen, groups):
@@ -237,6 +252,7 @@ def _move_more(reroute: Reroute, seen: Situation) -> Reroute | None:
 
 
 def _return(reroute: Reroute, seen: Situation) -> Reroute | None:
+    """Let groups return. If none is away, end the reroute; but wait if no path was better, to delay new trials."""
     waited_s = seen.now - reroute.changed_at
     if not reroute.used:
         pause_s = _RETRY_AFTER_S if reroute.phase is Phase.STAYING else 0.0
@@ -245,17 +261,20 @@ def _return(reroute: Reroute, seen: Situation) -> Reroute | None:
 
 
 def _step_back(reroute: Reroute, seen: Situation) -> Reroute | None:
-    """Return some groups if the old path is as good: from targets that need their room, else from the farthest."""
-    if seen.now < reroute.left_at + _RETURN_AFTER_S * 2 ** min(reroute.relapses, _DOUBLINGS_MAX):
+    """Return some groups if the old path is as good. Those at the bad zone grow from 1 to 2, 3, 5, 8, 11, 14, 16."""
+    wait_s = _RETURN_AFTER_S * 2 ** min(reroute.relapses, _DOUBLINGS_MAX)
+    if seen.now < reroute.left_at + wait_s:
         return None
     # The margin is wider, or a few small screens on the old path would keep all others away.
-    if seen.needs_move(reroute, 1.5):
+    if seen.needs_move(reroute, standard_errors=1.5):
         return None
     wanted = min(_RETURN_GROUPS_MAX, math.ceil(len(reroute.staying) * (_RETURN_FACTOR - 1)))
-    if (count := min(wanted, seen.room(reroute, reroute.bad_zone, 1.0))) <= 0:
+    count = min(wanted, seen.room(reroute, reroute.bad_zone, 1.0))
+    if count <= 0:
         return None
     rooms = {target.source: seen.room(reroute, target.source, _KEEP_LOAD) for target in reroute.used}
     for _ in range(min(count, reroute.groups - len(reroute.staying))):
+        # The fullest target gives a group back. Of those with room, it is the farthest, which was added last.
         first = min(reversed(reroute.used), key=lambda target: min(1, rooms[target.source]))
         rooms[first.source] += 1
         reroute = _with_target(reroute, replace(first, groups=first.groups[:-1]), Phase.RETURNING)
@@ -272,23 +291,20 @@ def _movable(reroute: Reroute) -> tuple[int, ...]:
 
 
 def _begin_trial(reroute: Reroute, seen: Situation, offered: tuple[int, ...]) -> Reroute | None:
+    """Send about `_TRIAL_VIEWERS` of the offered groups to an untried zone or CDN; None if none has room."""
     judged = tuple(target for target in reroute.targets if target.has_helped is not None)
+    if len(judged) >= _TARGETS_MAX:
+        return None
     reroute = replace(reroute, targets=judged)
-    failed = sum(not target.has_helped for target in judged)
     wanted = min(math.ceil(_TRIAL_VIEWERS / seen.group_size(reroute)), len(reroute.staying) // 2)
-    # The nearest zone where most of the trial fits. A small part may have too few viewers for a verdict.
-    sources = sorted(
-        seen.choices,
-        key=lambda source: (
-            source.startswith(CDN_PREFIX),
-            -min(wanted, seen.room(reroute, source, _FILL_LOAD)),
-        ),
-    )
-    for source in sources if len(judged) < _TARGETS_MAX else ():
-        is_open = not reroute.target_at(source) and (
-            failed < _FAILED_ZONES_MAX or source.startswith(CDN_PREFIX)
-        )
-        if is_open and (groups := _groups_for(reroute, seen, source, offered[:wanted])):
+    untried = [source for source in seen.choices if not reroute.target_at(source)]
+    cdns = [source for source in untried if source.startswith(CDN_PREFIX)]
+    zones = [source for source in untried if source not in cdns]
+    # The nearest zone where most of the trial fits comes first. A small part may have too few viewers for a verdict.
+    zones.sort(key=lambda zone: -min(wanted, seen.room(reroute, zone, _FILL_LOAD)))
+    failed = sum(not target.has_helped for target in judged)
+    for source in cdns if failed >= _FAILED_ZONES_MAX else zones + cdns:
+        if groups := _groups_for(reroute, seen, source, offered[:wanted]):
             return replace(reroute, phase=Phase.TRYING, targets=(*judged, Target(source, groups)))
     return None
 
@@ -308,6 +324,7 @@ def _groups_for(reroute: Reroute, seen: Situation, source: str, offered: tuple[i
 
 
 def _with_verdict(reroute: Reroute, target: Target, seen: Situation, *, has_helped: bool) -> Reroute:
+    """Record whether a target has helped, with the figures for operators. One that has not loses its groups."""
     there, here = seen.compared(reroute, target)
     kbps = there.kbps if there.addresses >= ADDRESSES_MIN else 0
     judged = Target(target.source, target.groups if has_helped else (), has_helped, kbps, here.kbps)
@@ -320,7 +337,7 @@ def _with_target(reroute: Reroute, new: Target, phase: Phase) -> Reroute:
 
 
 def _serves_normally(node: NodeView) -> bool:
-    """Also while it is only suspect: with packet loss, healthy nodes often are."""
+    """Whether a node is fit for viewers. A suspect one counts: with packet loss, healthy nodes are often suspected."""
     if node.member.status is Status.SUSPECT:
         node = dataclasses.replace(node, member=replace(node.member, status=Status.ALIVE))
     return fitness(node) == 0
@@ -389,13 +406,17 @@ class ReroutePlanner:
         steps = []
         for reroute in planned:
             place = reroute.place
-            if (place in current or len(current) < REROUTES_MAX) and (step := next_step(reroute, seen)):
-                key = (place, reroutes.get(place), step.phase)
-                since = self._due_since[key] = was_due.get(key, now)
-                if now >= since + _CONFIRM_S[step.phase] + turn_s(view, self.zone):
-                    left_at = int(now) if len(step.staying) < len(reroute.staying) else step.left_at
-                    current[place] = replace(step, changed_at=int(now), left_at=left_at)
-                    steps.append(current[place])
+            if place not in current and len(current) >= REROUTES_MAX:
+                continue
+            if (step := next_step(reroute, seen)) is None:
+                continue
+            # A step is published once it has been due without a break, and other nodes have had their turn.
+            key = (place, reroutes.get(place), step.phase)
+            self._due_since[key] = was_due.get(key, now)
+            if now >= self._due_since[key] + _CONFIRM_S[step.phase] + turn_s(view, self.zone):
+                left_at = int(now) if len(step.staying) < len(reroute.staying) else step.left_at
+                current[place] = replace(step, changed_at=int(now), left_at=left_at)
+                steps.append(current[place])
         return steps
 
     def _planned(

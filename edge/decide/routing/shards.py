@@ -26,6 +26,7 @@ def shard_orders(nodes: tuple[NodeCapacity, ...], zone: str, shards: int) -> tup
     No node comes first for more shards than its share of the capacity allows.
     """
     total = sum(capacity for _, capacity in nodes)
+    # How many more shards each node may own. The first node of a shard that has one left becomes its owner.
     free = {name: max(1, math.ceil(shards * capacity / total)) for name, capacity in nodes}
     orders = []
     for number in range(shards):

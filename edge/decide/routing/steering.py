@@ -154,12 +154,7 @@ class _Skipped:
 
 
 class SteeringTable:
-    """Answers for one view of the cluster.
-
-    Args:
-        view: the cluster.
-        policy: how to spread viewers.
-    """
+    """The orders of all shards, for one view of the cluster."""
 
     def __init__(self, view: ClusterView, policy: SteeringPolicy) -> None:
         self.view = view
@@ -204,9 +199,10 @@ class SteeringTable:
         elsewhere = self._nodes_elsewhere(shard, distances, skipped_before, skipped_elsewhere)
         far = list(itertools.islice(_new_pathways(elsewhere, near), count))
         order = [*near, *far]
+        # Full nodes and last resorts are listed only to fill the list, or to name a second zone.
         if len(order) < count or _is_one_zone(order):
             order += [*skipped.full, *skipped_elsewhere.full, *self._last_resort_nodes(shard)]
-        order = list(_new_pathways(order or self._draining_nodes(shard)))
+        order = list(_new_pathways(order or _own_zone_first(shard, self._draining)))
         if not order:
             return None
         pathways = tuple(Pathway(node.name, node.member.viewer_url) for node in _in_two_zones(order, count))
@@ -231,7 +227,7 @@ class SteeringTable:
         nodes: list[NodeView] = []
         for name in shard_orders(zone.capacities, shard.zone, self._policy.shards)[shard.number]:
             loaded = zone.nodes[name]
-            if loaded.node.member.zone_url:
+            if loaded.node.member.zone_url:  # a zone address keeps its shards when it is merely full
                 load_max = self._policy.load_bound * self._policy.full_load
                 is_overloaded = self._hands_over(shard, loaded, load_max, skipped_before.full)
                 (skipped.full if is_overloaded else nodes).append(loaded.node)
@@ -275,13 +271,7 @@ class SteeringTable:
                 yield loaded.node
 
     def _last_resort_nodes(self, shard: Shard) -> list[NodeView]:
-        """Nodes at the highest degradation level, those of the shard's zone first."""
-        nodes = [node for zone in self._zones.values() for node in zone.last_resort]
-        return sorted(nodes, key=lambda node: (node.member.zone != shard.zone, node.name))
-
-    def _draining_nodes(self, shard: Shard) -> list[NodeView]:
-        """Draining and unhealthy nodes, those of the shard's zone first."""
-        return sorted(self._draining, key=lambda node: (node.member.zone != shard.zone, node.name))
+        return _own_zone_first(shard, (node for zone in self._zones.values() for node in zone.last_resort))
 
     def _is_full(self, loaded: _LoadedNode, skipped_before: SkippedNodes) -> bool:
         hysteresis = self._policy.hysteresis if loaded.node.name in skipped_before.full else 0.0
@@ -290,7 +280,11 @@ class SteeringTable:
     def _hands_over(
         self, shard: Shard, loaded: _LoadedNode, load_max: float, did_before: tuple[str, ...]
     ) -> bool:
-        """Whether a node above a load hands this shard over to the next node; `did_before` names those that did."""
+        """Whether a node above `load_max` hands this shard over to the next node.
+
+        It hands over the share 1 - load_max / load: a quarter of its shards at 80%, if 60% are allowed. The nodes in
+        `did_before` have handed it over already, and take it back only once their load is clearly lower.
+        """
         name = loaded.node.name
         if name in did_before:
             return loaded.load >= load_max * (1 - self._policy.hysteresis)
@@ -363,6 +357,10 @@ def _new_pathways(nodes: Iterable[NodeView], listed: Iterable[NodeView] = ()) ->
             yield node
 
 
+def _own_zone_first(shard: Shard, nodes: Iterable[NodeView]) -> list[NodeView]:
+    return sorted(nodes, key=lambda node: (node.member.zone != shard.zone, node.name))
+
+
 def _is_one_zone(nodes: Iterable[NodeView]) -> bool:
     return len({node.member.zone for node in nodes}) == 1
 
@@ -375,7 +373,7 @@ def _in_two_zones(order: list[NodeView], count: int) -> list[NodeView]:
 
 
 def _distance(rtt_ms: float, before: int | None) -> int:
-    """The logarithm of the round-trip time, rounded up; unchanged while the time is close to its old range."""
+    """The round-trip time as a power of two: 5 for 16 to 32 ms. Once it is 5, it stays so from 12.8 to 40 ms."""
     if (
         before is not None
         and 2 ** (before - 1) * _DISTANCE_KEEP_MIN <= rtt_ms <= 2**before * _DISTANCE_KEEP_MAX

@@ -7,6 +7,7 @@ a tier, nodes in the network of the viewer's provider come first.
 
 import math
 from bisect import bisect_left
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from itertools import accumulate
@@ -47,7 +48,11 @@ class Group:
         return self.nodes[bisect_left(self.weight_sums, share * self.weight_sums[-1])]
 
     def order(self, path: str) -> tuple[int, ...]:
-        """The nodes by score for a path, highest first."""
+        """The nodes by their rendezvous score for a path, highest first.
+
+        A hash of path and node gives a number u from 0 to 1. The score is ln(u) / weight, so a node with twice the
+        weight comes first for twice as many paths. With equal weights, u alone gives the same order.
+        """
         path_hash = hash64(path)
         mask = MASK  # local variables are faster in the loops
         shift = MIDDLE_SHIFT
@@ -150,6 +155,7 @@ class Layout:
         return self._build_tier(range(len(self.zones)), "", label)
 
     def _build_tiers(self, query: RouteQuery) -> Iterable[Tier]:
+        """The viewer's zone, and then one tier for each distance, within its region before all others."""
         zone = query.zone
         region = query.region or self._regions.get(zone, "")
         has_nodes = bool(zone) and zone in self.zone_index
@@ -158,7 +164,7 @@ class Layout:
             return
         if has_nodes:
             yield self._build_tier([self.zone_index[zone]], query.isp, f"zone {zone}")
-        far: dict[tuple[bool, int], list[int]] = {}
+        far: dict[tuple[bool, int], list[int]] = {}  # zones, by whether outside the region and by distance
         distances = self._distances.get(zone, {})
         for index, other in enumerate(self.zones):
             if not (has_nodes and other == zone):
@@ -205,10 +211,10 @@ def _divide(group: Group) -> tuple[Group, ...]:
     size = len(group.nodes)
     if size < 2 * SLICE_MIN:
         return ()
-    count = 1 << (size // SLICE_MIN).bit_length() - 1  # a power of two, which seldom changes
-    by_hash = sorted(
-        range(size), key=lambda index: group.hash_params[index][0] >> MIDDLE_SHIFT // 2 & MASK >> 32
-    )
+    # A power of two, which seldom changes: 2 slices from 96 nodes on, and 4 from 192.
+    count = 2 ** ((size // SLICE_MIN).bit_length() - 1)
+    name_hashes = [(factor >> (MIDDLE_SHIFT // 2)) & (MASK >> 32) for factor, _ in group.hash_params]
+    by_hash = sorted(range(size), key=name_hashes.__getitem__)
     slices = []
     for number in range(count):
         chosen = sorted(by_hash[size * number // count : size * (number + 1) // count])
@@ -220,14 +226,11 @@ def _divide(group: Group) -> tuple[Group, ...]:
 
 def zone_regions(view: ClusterView) -> dict[str, str]:
     """The region of each zone: that of most of its nodes, in whatever state they are."""
-    counts: dict[str, dict[str, int]] = {}
+    counts = defaultdict[str, Counter[str]](Counter)
     for node in view.nodes:
         if node.member.zone and node.member.region:
-            of_zone = counts.setdefault(node.member.zone, {})
-            of_zone[node.member.region] = of_zone.get(node.member.region, 0) + 1
-    return {
-        zone: min(of_zone, key=lambda region: (-of_zone[region], region)) for zone, of_zone in counts.items()
-    }
+            counts[node.member.zone][node.member.region] += 1
+    return {zone: max(sorted(regions), key=regions.__getitem__) for zone, regions in counts.items()}
 
 
 def zone_distances(view: ClusterView) -> dict[str, dict[str, int]]:

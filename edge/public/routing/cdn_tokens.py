@@ -32,9 +32,8 @@ from edge.public.signing.token import create_token
 
 AKAMAI_FIELD = "hdnts"
 ISSUER = "edge"  # Traffic Server finds its keys by the claim iss
-EXPIRES_STEP_S = (
-    300  # tokens of one folder are the same for so long, because RSA signatures take a millisecond
-)
+# The tokens of one folder are the same for so long, because an RSA signature takes a millisecond.
+EXPIRES_STEP_S = 300
 CACHED_TOKENS = 4096
 # Wildcards and separators in policies and access lists. A viewer's path must not widen what the token allows.
 _SPECIAL = re.compile(r'[*?"\\]')
@@ -52,11 +51,11 @@ class CdnSigner(NamedTuple):
 
     def url(self, url: str, query: str, now: float, expires_max: float = math.inf) -> str:
         """A URL with a query and a token; `now` and `expires_max` are Unix times."""
-        steps = int(now + self.ttl_s) // EXPIRES_STEP_S + 1
+        expires = (int(now + self.ttl_s) // EXPIRES_STEP_S + 1) * EXPIRES_STEP_S  # rounded up to a step
         folder, _, name = url.rpartition("/")
         special = _SPECIAL_AT_AKAMAI if self.kind == "akamai" else _SPECIAL
         folder = special.sub(lambda found: f"%{ord(found[0]):02X}", folder)
-        token = self.sign(f"{folder}/", int(min(steps * EXPIRES_STEP_S, expires_max)))
+        token = self.sign(f"{folder}/", int(min(expires, expires_max)))
         if self.kind == "rfc9246-path" and urlsplit(folder).path:  # the root has no segment for it
             return f"{folder};{token}/{name}{'?' if query else ''}{query}"
         return f"{folder}/{name}?{query}{'&' if query else ''}{token}"

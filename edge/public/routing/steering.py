@@ -36,10 +36,7 @@ from edge.public.viewers.geo import Locator
 from edge.state.view import ClusterView, NodeView
 
 STEERING_HEADER = "Edge-Steering"  # explains the order of the nodes
-FORMATS = {
-    "hls": "application/vnd.apple.steering-list",
-    "dash": "application/json",
-}  # with their content types
+FORMATS = {"hls": "application/vnd.apple.steering-list", "dash": "application/json"}  # with content types
 _NO_ZONE = "-"
 _START = "/start"
 _HEADERS = CORS | NO_STORE | {EXPOSE_HEADERS: f"{STEERING_HEADER}, Retry-After"}
@@ -107,9 +104,8 @@ class SteeringApi:
         """The response to a request for a path below `STEERING_PREFIX`."""
         if not self.enabled:
             return self._refuse("ended")
-        if (manifest_id := _parse(request.raw_path)) is None or (
-            manifest_id.is_start and not self._zone_url()
-        ):
+        manifest_id = _parse(request.raw_path)
+        if manifest_id is None or (manifest_id.is_start and not self._zone_url()):
             return self._refuse("malformed")
         if not self._is_known(manifest_id.shard):
             return self._refuse("unknown")
@@ -120,16 +116,17 @@ class SteeringApi:
         if (steering := self._order(shard, reroute)) is None:
             return self._refuse("nobody")
         self.manifests[manifest_id.format] += 1
-        is_rerouted = reroute and reroute.bad_zone == shard.zone and not manifest_id.is_start
+        is_rerouted = reroute is not None and reroute.bad_zone == shard.zone and not manifest_id.is_start
         # Rerouted players request the next manifest where they play, and so avoid the bad path.
-        reload_uri = self._reload_uri(manifest_id, steering, moves=bool(is_rerouted or manifest_id.is_start))
+        reload_uri = self._reload_uri(manifest_id, steering, moves=is_rerouted or manifest_id.is_start)
         order = steering.starting_at(self._zone_url()) if manifest_id.is_start else steering
         cdns = tuple(fallback.ident for fallback in self._fallbacks(shard))
         content = manifest(order, reload_uri, cdns, with_ports=manifest_id.format == "dash")
         if reroute and is_rerouted:
             self.reports.add(request, reroute, shard.number)
             if (target := reroute.target_of(shard.number)) and target.cdn:
-                content["PATHWAY-PRIORITY"].sort(key=lambda ident: ident != PATHWAY_PREFIX + target.cdn)
+                first = PATHWAY_PREFIX + target.cdn  # the other pathways keep their order behind it
+                content["PATHWAY-PRIORITY"].sort(key=lambda ident: ident != first)
         body = orjson.dumps(content)
         reason = _reason_header(manifest_id, order)
         headers = _HEADERS | {"Content-Type": FORMATS[manifest_id.format], STEERING_HEADER: reason}
@@ -146,7 +143,9 @@ class SteeringApi:
             return None
         number = shard_number(request, self.shards.policy.shards, self._rng)
         zone = later.zone if later else self._zone_of_session(request, number)
-        shard = Shard(zone if self.shards.table.has_zone(zone) and zone else self._own_zone(), number)
+        if not (zone and self.shards.table.has_zone(zone)):
+            zone = self._own_zone()
+        shard = Shard(zone, number)
         if reroute := self._reroute_of(request):
             if later and reroute.used and reroute.bad_zone == self._own_zone():
                 return None  # a redirect is faster than a start on the bad path
@@ -162,11 +161,11 @@ class SteeringApi:
         pathways = tuple(Pathway(pathway.node, pathway.url) for pathway in steering.pathways)
         server_uri = self._server_uri(manifest_id, steering)
         path, _, query = request.public_target(request.path).partition("?")
-        target = f"{path}?{f'{query}&{QUERY}={shard.number}'.lstrip('&')}"
+        query = f"{query}&{QUERY}={shard.number}".lstrip("&")  # a reloaded MPD keeps its shard
         return SteeringPlan(
             SteeringInfo(server_uri, pathways + fallbacks, self._clone_bases(pathways)),
             path,
-            tuple(url + target for url in self._mpd_servers(order)),
+            tuple(f"{url}{path}?{query}" for url in self._mpd_servers(order)),
             _reason_header(manifest_id, steering),
         )
 
@@ -238,17 +237,18 @@ class SteeringApi:
         Shaka Player cannot use a relative URL.
         """
         node = self._this_node()
-        stays = node and node.takes_viewers and not moves
-        url = node.member.viewer_url if node and stays else steering.pathways[0].url
+        url = (
+            node.member.viewer_url if node and node.takes_viewers and not moves else steering.pathways[0].url
+        )
         return (self._server or url) + manifest_id._replace(is_start=False).path
 
     def _clone_bases(self, pathways: tuple[Pathway, ...]) -> tuple[Pathway, ...]:
-        """One URL for each port and scheme, if possible that of this node."""
+        """The pathways from which players clone others: one for each port and scheme, if possible at this node."""
         node = self._this_node()
-        urls = [node.member.viewer_url] if node else []
-        by_base = {
-            clone_base_id(url): url for url in reversed([*urls, *(pathway.url for pathway in pathways)])
-        }
+        own_urls = [node.member.viewer_url] if node else []
+        by_base: dict[str, str] = {}
+        for url in (*own_urls, *(pathway.url for pathway in pathways)):
+            by_base.setdefault(clone_base_id(url), url)
         return tuple(Pathway(base, by_base[base]) for base in sorted(by_base) if base)
 
     def _this_node(self) -> NodeView | None:

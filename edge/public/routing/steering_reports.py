@@ -55,10 +55,11 @@ class RerouteReports:
         if not any(target.cdn for target in reroute.used) or (report := parse_report(request)) is None:
             return
         target = reroute.target_of(shard_number)
-        cdn = (
-            report.pathway.removeprefix(PATHWAY_PREFIX) if report.pathway.startswith(PATHWAY_PREFIX) else None
-        )
-        if cdn == (target.cdn if target else None):
+        if target:
+            is_in_place = report.pathway == PATHWAY_PREFIX + target.cdn
+        else:  # its group stays at the bad zone
+            is_in_place = not report.pathway.startswith(PATHWAY_PREFIX)
+        if is_in_place:
             path = NetworkPath(reroute.place, target.source if target else REPORTED)
             kbps = min(report.kbps, _AMPLE_KBPS)
             self._reports.put(client_network(request.address), (path, kbps, request.received_at))
