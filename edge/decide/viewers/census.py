@@ -62,13 +62,13 @@ class Census(Struct):
 
 
 def interval_s(view: ClusterView) -> float:
-    """The time from one census to the next."""
+    """The time from one census to the next: a multiple of `EVERY_S`, such as 2 s for 32 nodes and 10 s for 160."""
     nodes = sum(node.load is not None for node in view.alive)  # with regions, only those of this one
     return EVERY_S * max(1, round(nodes / NODES_PER_S / EVERY_S))
 
 
 def counted_nodes(view: ClusterView) -> list[NodeView]:
-    """The nodes that can answer, if anybody watches or is refused. The first one, the oldest that serves, asks."""
+    """The nodes to ask for their counts; none in an idle cluster. The first, the oldest that serves, collects them."""
     if not any(_watching(node) or _refused(node) for node in view.alive):
         return []
     nodes = [
@@ -78,7 +78,7 @@ def counted_nodes(view: ClusterView) -> list[NodeView]:
 
 
 def select(nodes: Sequence[NodeView], secret: int) -> Selection:
-    """The selection with which these nodes list about `LISTED` clients."""
+    """The selection with which these nodes list about `LISTED` clients: of 5,120, the lowest tenth of all hashes."""
     watching = sum(map(_watching, nodes))
     refused = sum(sum(_refused(node).values()) for node in nodes)
     return Selection(secret, *(HASHES * LISTED // max(LISTED, count) for count in (watching, refused)))
@@ -92,17 +92,17 @@ def divide(counts: Mapping[str, ViewerCounts], share: float = 1.0) -> dict[str, 
 
 
 def add_up(view: ClusterView, parts: Mapping[str, Part]) -> Census:
-    """The sums. A live node without a part counts with what it gossips, which names no stream."""
+    """The sums of the nodes' parts. A live node without a part counts with what it gossips, which names no stream."""
     known = [
         (node.member.zone, parts.get(node.name) or Part({OTHER: _watching(node)}, {}, dict(_refused(node))))
         for node in view.nodes
         if node.name in parts or node.alive
     ]
     totals = _sum(item for _, part in known for item in part.watching.items())
-    named = heapq.nsmallest(
-        STREAMS_NAMED, filter(None, totals), key=lambda name: (-round(totals[name]), name)
-    )
-    streams: dict[str, Amounts] = {stream: {} for stream in (*named, OTHER)}
+    refused = _sum(item for _, part in known for item in part.refused.items())
+    names = (stream for stream in totals if stream != OTHER)
+    largest = heapq.nsmallest(STREAMS_NAMED, names, key=lambda name: (-round(totals[name]), name))
+    streams: dict[str, Amounts] = {stream: {} for stream in (*largest, OTHER)}
     for zone, part in known:
         for stream, viewers in part.watching.items():
             zones = streams.get(stream, streams[OTHER])
@@ -111,16 +111,18 @@ def add_up(view: ClusterView, parts: Mapping[str, Part]) -> Census:
     answered = [node for node in view.nodes if node.name in parts]
     busy = [_process(node) for node in answered if sum(parts[node.name].watching.values()) > noticeable]
     counted = list(map(_process, answered if counted_nodes(view) else view.alive))
-    return Census(streams, _sum(item for _, part in known for item in part.refused.items()), counted, busy)
+    return Census(streams, refused, counted, busy)
 
 
 def bridge_restart(own: Part, census: Census, shown: Census, view: ClusterView) -> Part:
-    """Enlarge a part of `census`, so that all add up to an earlier one that is still shown.
+    """Scale up this node's part of `census`, so that all parts add up to the earlier census that is still `shown`.
 
-    A node that has ended takes its copies of segments with it. One that is only silent may still count its viewers.
+    A node that has ended takes its counts with it, and its viewers need a while to appear at others. If a missing
+    node is only silent, nothing is scaled: it may still count its viewers itself.
     """
     may_run = {_process(node) for node in view.nodes if node.member.status is not Status.LEFT}
-    if not may_run.isdisjoint(set(shown.busy) - set(census.counted)):
+    missing = set(shown.busy) - set(census.counted)
+    if missing & may_run:
         return own
     earlier = shown.by_stream
     factors = {stream: max(1.0, earlier.get(stream, 0) / count) for stream, count in census.by_stream.items()}
@@ -129,14 +131,19 @@ def bridge_restart(own: Part, census: Census, shown: Census, view: ClusterView) 
 
 
 def _distinct(counts: Mapping[str, Count], share: float) -> tuple[dict[str, Amounts], dict[str, Amounts]]:
-    """By node and label: its part of the distinct players, and of those who have left."""
+    """By node and label: its part of the distinct players, and of those who have left.
+
+    A listed client is divided among the nodes that have seen it. If those of a node count 0.5 there on average, so
+    does each of its unlisted clients. `share` takes the place of that mean if no client is listed at all.
+    """
     below = min(count.below for count in counts.values())
     counts = {node: Count.merge([count], below) for node, count in counts.items()}
-    sightings = defaultdict[int, list[tuple[str, Client]]](list)
+    sightings = defaultdict[int, list[tuple[str, Client]]](list)  # by client: the nodes that have seen it
     for node, count in counts.items():
         for client in count.listed:
             sightings[client.hashed].append((node, client))
 
+    # Divide the listed clients.
     present = defaultdict[str, list[tuple[str, float]]](list)  # by node: labels and players
     left = defaultdict[str, list[tuple[str, float]]](list)
     shares = defaultdict[str, list[tuple[float, float]]](list)  # by node: a client's share, and its weight
@@ -153,11 +160,13 @@ def _distinct(counts: Mapping[str, Count], share: float) -> tuple[dict[str, Amou
             own = [(label, count * fraction * weight) for label, count in players.items()]
             present[node] += own
             left[node] += own if has_left else []
+            # Further players of unlisted clients count in full. So the share is what remains for the first one.
             first_player = sum(players.values()) * fraction - (size - 1)
             shares[node].append((min(_CLIENT_MAX, max(0.0, first_player)), client.weight))
             if client.has_left:
-                left_shares.append((fraction * has_left, client.weight))
+                left_shares.append((fraction if has_left else 0.0, client.weight))
 
+    # Apply their mean shares to the rest.
     usual_share = _mean([item for items in shares.values() for item in items], share)
     left_share = _mean(left_shares, usual_share)
     for node, count in counts.items():
@@ -169,9 +178,10 @@ def _distinct(counts: Mapping[str, Count], share: float) -> tuple[dict[str, Amou
 
 
 def _players(clients: list[Client]) -> dict[str, int]:
-    """Those of one client by label, from what several nodes have seen of it."""
+    """How many players one client has, by label, from what several nodes have seen of it."""
     if several := count_players([copies for client in clients for copies in client.copies]):
         return several
+    # It has one label. That of the node that has seen it last counts, if that node knows one.
     latest = min(clients, key=lambda client: (OTHER in client.players, client.idle_s))
     sessions = {session for client in clients for session in client.sessions}
     return {next(iter(latest.players)): max(1, len(sessions))}

@@ -3,8 +3,8 @@
 The alert and the dashboards have the same thresholds.
 """
 
-from collections import Counter
-from collections.abc import Container, Iterable, Mapping
+from collections import Counter, defaultdict
+from collections.abc import Container, Mapping
 from dataclasses import dataclass, field
 
 from edge.decide.overload.caps import Cap
@@ -69,9 +69,9 @@ class ClusterHealth:
         """Where the trouble is; the place with most viewers in trouble comes first."""
         fewest = 1 if self.total.share >= CRITICAL_SHARE else TROUBLED_MIN
         found = [
-            item
-            for item in self.places.items()
-            if item[1].troubled >= fewest and item[1].share >= WARNING_SHARE
+            (place, tally)
+            for place, tally in self.places.items()
+            if tally.troubled >= fewest and tally.share >= WARNING_SHARE
         ]
         return sorted(found, key=lambda item: (-item[1].troubled, item[0]))
 
@@ -93,7 +93,7 @@ def level_of(share: float, viewers: int) -> str:
 def by_place(
     viewers: Mapping[tuple[str, str, State], float], own: ZoneIsp, vanished: int, viewers_min: int
 ) -> tuple[PlaceHealth, ...]:
-    """The places of one node's viewers. The first is the node's zone, which also has those that do not fit.
+    """The health of one node's viewers by place. The first is the node's zone, which includes all unnamed places.
 
     Args:
         viewers: by zone, provider and state.
@@ -101,20 +101,19 @@ def by_place(
         vanished: viewers of the node.
         viewers_min: smaller places are not named, because that could reveal a single viewer's data.
     """
-    places: dict[ZoneIsp, dict[State, float]] = {}
+    own_zone, own_isp = own
+    places = defaultdict[ZoneIsp, dict[State, float]](dict)
     for (zone, isp, state), count in viewers.items():
-        _add(places.setdefault((zone or own[0], isp or own[1]), {}), [(state, count)])
-    rest = places.pop((own[0], ""), {})
-    ranked = sorted(
-        places, key=lambda place: (-_troubled(places[place]), -sum(places[place].values()), place)
-    )
-    named = sorted(
-        [place for place in ranked if sum(places[place].values()) >= viewers_min][: PLACES_TOLD - 1]
-    )
+        _add(places[zone or own_zone, isp or own_isp], {state: count})
+    rest = places.pop((own_zone, ""), {})
+    sizes = {place: sum(states.values()) for place, states in places.items()}
+    large = [place for place in places if sizes[place] >= viewers_min]
+    large.sort(key=lambda place: (-_troubled(places[place]), -sizes[place], place))
+    named = sorted(large[: PLACES_TOLD - 1])
     for place, states in places.items():
         if place not in named:
-            _add(rest, states.items())
-    return _health((own[0], ""), rest, vanished), *(_health(place, places[place], 0) for place in named)
+            _add(rest, states)
+    return _health((own_zone, ""), rest, vanished), *(_health(place, places[place], 0) for place in named)
 
 
 def cluster_health(
@@ -128,15 +127,17 @@ def cluster_health(
     sums = ClusterHealth()
     for node in view.nodes:
         lost = unreachable.get(node.name, 0)
+        viewers = node.load.value.streams if node.load else 0
         if node.name in cut_off and not node.alive:
             sums.other_side.nodes[node.member.zone] += 1
-            sums.other_side.viewers += max(lost, node.load.value.streams if node.load else 0)
+            sums.other_side.viewers += max(lost, viewers)
             sums.other_side.missing += lost
         elif lost and not node.alive:
             sums.add((node.member.zone, ""), lost, {UNREACHABLE: lost})
-        if not node.alive or (view.regions and me and node.member.region != me.member.region):
+        is_in_other_region = view.regions and me and node.member.region != me.member.region
+        if not node.alive or is_in_other_region:
             continue
-        sums.watching += node.load.value.streams if node.load else 0
+        sums.watching += viewers
         health = node.quality.health if node.quality and now - node.quality.at < FRESH_S else NO_HEALTH
         for place in health.places:
             sums.add((place.zone, place.isp), place.viewers, place.troubled)
@@ -149,8 +150,8 @@ def cluster_health(
     return sums
 
 
-def _add(states: dict[State, float], counts: Iterable[tuple[State, float]]) -> None:
-    for state, count in counts:
+def _add(states: dict[State, float], counts: Mapping[State, float]) -> None:
+    for state, count in counts.items():
         states[state] = states.get(state, 0.0) + count
 
 

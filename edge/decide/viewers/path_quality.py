@@ -71,15 +71,20 @@ class PathStats:
         self.log_kbps += other.log_kbps
 
     def is_bad(self, others: PathStats) -> bool:
-        """Whether far more viewers do poorly here than at other places. What hits all is no fault of a path."""
+        """Whether far more viewers do poorly here than at other places. What hits all is no fault of a path.
+
+        The poor share must be twice that of the others, and exceed it by `_POOR_SHARE` and a standard error.
+        With 50 samples on each side, that error is 0.1. So if 10% are poor elsewhere, 45% must be poor here.
+        """
         if self.poor < _POOR_MIN or others.addresses < _POOR_MIN:
             return False
         margin = _POOR_DEVIATION * math.sqrt(1 / self.addresses + 1 / others.addresses)
         return self.poor_share >= others.poor_share + max(others.poor_share, _POOR_SHARE + margin)
 
     def is_better(self, other: PathStats, standard_errors: float = 1.0) -> bool:
-        """Whether viewers get clearly more here.
+        """Whether viewers get clearly more here: `_GAIN` times as much, and a margin for the error of few samples.
 
+        With 32 samples on each side, one standard error is a factor of exp(0.2), so they must get 40% more.
         Stalls do not count: a node assumes a full buffer for each viewer who arrives, so any move would seem to help.
         """
         if min(self.addresses, other.addresses) < ADDRESSES_MIN:
@@ -101,14 +106,17 @@ def bad_paths(paths: Mapping[NetworkPath, PathStats]) -> set[NetworkPath]:
     total = PathStats()
     by_place = dict[ZoneIsp, PathStats]()
     for path, stats in paths.items():
-        if stats.viewers:  # not players' reports
+        if stats.viewers:  # samples from steering requests have none, and are left out
             total.add(stats)
             by_place.setdefault(path.place, PathStats()).add(stats)
+    elsewhere = {
+        place: PathStats(addresses=total.addresses - own.addresses, poor=total.poor - own.poor)
+        for place, own in by_place.items()
+    }
     return {
         path
         for path, stats in paths.items()
-        if (own := by_place.get(path.place))
-        and stats.is_bad(PathStats(addresses=total.addresses - own.addresses, poor=total.poor - own.poor))
+        if path.place in elsewhere and stats.is_bad(elsewhere[path.place])
     }
 
 
@@ -122,7 +130,7 @@ def path_reports(
             source=path.source,
             viewers=round_to_two_digits(stats.viewers),
             addresses=stats.addresses,
-            # One client can be a sample at each node.
+            # One client can be a sample at each node, so a few poor ones must not add up over the cluster.
             poor=stats.poor if stats.poor >= STALLED_ADDRESSES_MIN else 0,
             kbps=round_to_two_digits(stats.kbps),
             is_rerouted=path.place in rerouted,

@@ -41,4 +41,6 @@ class Restriction:
         if country_of is None:
             return UNKNOWN
         country = country_of(address)
-        return "" if self._countries.get(country, self._allows_others) else COUNTRY if country else UNKNOWN
+        if self._countries.get(country, self._allows_others):
+            return ""
+        return COUNTRY if country else UNKNOWN

@@ -54,13 +54,17 @@ class Sites(NamedTuple):
         return tuple(zone for zone, at in self.positions if at == nearest)
 
     def provider(self, asn: int, name: str) -> str:
-        """The `node.isp` that is this network's number, as in AS55836, or whole words of its name; else nothing."""
+        """The `node.isp` of a network; empty if there is none.
+
+        One with its number, such as AS55836, comes first. Else it is the longest that occurs in its name as whole
+        words: "jio" in "Reliance Jio Infocomm".
+        """
+        for provider in self.providers:
+            if asn and provider.lower() == f"as{asn}":
+                return provider
         words = f" {_words(name)} "
-        by_name = [
-            provider for provider in self.providers if _words(provider) and f" {_words(provider)} " in words
-        ]
-        by_number = (provider for provider in self.providers if asn and provider.lower() == f"as{asn}")
-        return next(by_number, max(by_name, key=len, default=""))
+        by_name = [known for known in self.providers if _words(known) and f" {_words(known)} " in words]
+        return max(by_name, key=len, default="")
 
     def respell(self, place: Place) -> Place:
         """`place` with its names as the nodes have them, where they differ only in case, blanks and punctuation."""
@@ -74,7 +78,8 @@ def zone_positions(members: Iterable[Member]) -> dict[str, Position]:
         for member in members
         if member.zone and (position := parse_position(member.tags.get("lat"), member.tags.get("lon")))
     )
-    return dict(sorted(counts, key=lambda pair: (counts[pair], pair)))
+    rarest_first = sorted(counts, key=lambda pair: (counts[pair], pair))
+    return dict(rarest_first)  # the last position of a zone replaces the others
 
 
 def parse_position(latitude: object, longitude: object) -> Position | None:
@@ -106,6 +111,7 @@ def _words(name: str) -> str:
 
 
 def _respell(name: str, known: tuple[str, ...]) -> str:
+    """The `known` name that has the same letters and digits as `name`; else `name` itself."""
     letters = _words(name).replace(" ", "")
     if not letters or name in known:
         return name

@@ -56,20 +56,10 @@ class VanishedViewers:
         """
         me = view.self_name
         counts = self._count(view, now)
-        losses = self._losses
-        for name, since in self._silent_since.items():
-            if not counts.by_node[name] and self._history and self._history[-1].by_node.get(name):
-                losses[name] = (self._fewest(since - _SILENT_S, since), now)
-        while self._history and self._history[0].at < now - _HISTORY_S:
-            self._history.popleft()
-        self._history.append(counts)
-        if me not in losses and self._has_dropped(me, now):
-            losses[me] = (self._fewest(now - VIEWER_TTL_S - _DROP_S, now - _DROP_S), now)
-        elif me not in losses and is_troubled:
-            losses[me] = (self._fewest(now - _SILENT_S, now), now)
+        self._find_losses(me, counts, is_troubled=is_troubled)
         vanished = dict[str, int]()
-        missing_shares = dict[float, float]()
-        for name, (before, since) in list(losses.items()):
+        missing_shares = dict[float, float]()  # by time of the earlier counts, which nodes of a zone share
+        for name, (before, since) in list(self._losses.items()):
             if before.at not in missing_shares:
                 missing_shares[before.at] = _missing_share(before, counts)
             had = before.by_node.get(name, 0)
@@ -77,21 +67,37 @@ class VanishedViewers:
             is_back = missing <= _BACK * had and not (name == me and is_troubled)
             is_explained = may_lose if name == me else name not in self._silent_since
             if is_back or is_explained or now >= since + VANISHED_FOR_S:
-                del losses[name]
+                del self._losses[name]
             elif missing:
                 vanished[name] = missing
         return vanished
 
+    def _find_losses(self, me: str, counts: _Counts, *, is_troubled: bool) -> None:
+        """Add `counts` to the history. For each node that begins to lose viewers, remember the counts from before."""
+        now = counts.at
+        for name, since in self._silent_since.items():
+            if not counts.by_node[name] and self._history and self._history[-1].by_node.get(name):
+                self._losses[name] = (self._fewest(since - _SILENT_S, since), now)
+        while self._history and self._history[0].at < now - _HISTORY_S:
+            self._history.popleft()
+        self._history.append(counts)
+        if me in self._losses:
+            return
+        if self._has_dropped(me, now):
+            self._losses[me] = (self._fewest(now - VIEWER_TTL_S - _DROP_S, now - _DROP_S), now)
+        elif is_troubled:
+            self._losses[me] = (self._fewest(now - _SILENT_S, now), now)
+
     def _count(self, view: ClusterView, now: float) -> _Counts:
+        """The viewers of each node. One that does not answer keeps its last count for `_SILENT_S`, and then has 0."""
         members = [node for node in view.nodes if node.member.status is not Status.LEFT]
-        since = self._silent_since
-        self._silent_since = since = {
-            node.name: since.get(node.name, now) for node in members if not node.alive
-        }
+        silent = [node.name for node in members if not node.alive]
+        self._silent_since = {name: self._silent_since.get(name, now) for name in silent}
         last = self._history[-1].by_node if self._history else {}
         by_node = {node.name: node.load.value.streams if node.load else 0 for node in members}
-        silent = {name: last.get(name, 0) if now < at + _SILENT_S else 0 for name, at in since.items()}
-        return _Counts(now, by_node | silent)
+        for name, since in self._silent_since.items():
+            by_node[name] = last.get(name, 0) if now < since + _SILENT_S else 0
+        return _Counts(now, by_node)
 
     def _fewest(self, since: float, until: float) -> _Counts:
         """The lowest counts of a period, because a viewer who moves counts at both nodes for a while."""
@@ -99,6 +105,7 @@ class VanishedViewers:
         return min(period, key=lambda sample: sample.total, default=self._history[0])
 
     def _has_dropped(self, name: str, now: float) -> bool:
+        """Whether a node has lost nearly all its viewers at once: from 100 to 20 or fewer within 8 s."""
         counts = [(sample.at, sample.by_node.get(name, 0)) for sample in self._history]
         before = max(count for at, count in counts if at >= now - _DROP_S)
         was_steady = before >= max(_DROP_FROM_MIN, _STEADY * max(count for _, count in counts))
@@ -106,7 +113,10 @@ class VanishedViewers:
 
 
 def _missing_share(before: _Counts, now: _Counts) -> float:
-    """Of the viewers that nodes have lost in bulk, the share that the cluster lacks."""
+    """Of the viewers of nodes that have lost more than half of theirs, the share that has not appeared elsewhere.
+
+    If such nodes have lost 1,000 and the cluster has 300 fewer than before, it is 0.3.
+    """
     losses = ((had, had - now.by_node.get(name, 0)) for name, had in before.by_node.items())
     lost = sum(gone for had, gone in losses if 2 * gone > had)
     lacking = max(0, before.total - now.total)

@@ -42,7 +42,8 @@ _COUNTS = "counts"
 _CLOCK_ERROR_S = 0.2  # between nodes; with more, a node gets the result of the interval before
 _TIMEOUT_SHARE = 0.75  # of an interval, for the counts
 _MISSED_MAX = 2  # for so many intervals a node keeps its part, while another one takes over
-_AFTER_LEAVING_S = VIEWER_TTL_S - 1  # a viewer still counts; it leaves about a second after its last request
+# For so long a viewer still counts after it has left, which is about a second after its last request.
+_AFTER_LEAVING_S = VIEWER_TTL_S - 1
 
 
 class _Result(NamedTuple):
@@ -52,7 +53,7 @@ class _Result(NamedTuple):
 
 @dataclass(eq=False, repr=False)
 class CensusTaker:
-    """Asks and answers."""
+    """Takes the census at one node, and answers the questions of the others."""
 
     gossip: GossipNode  # has the state of the cluster, and its clock
     queries: MemberQueries  # asks the other members
@@ -105,6 +106,7 @@ class CensusTaker:
         self.on_usage(Usage(start_s, self.gossip.wall_s(now), self.own.watching, self.traffic.sent.take()))
 
     async def _update(self, every_s: float) -> None:
+        """Get the result of this interval. A node that has been left out for too long counts its viewers alone."""
         result = await self._ask(every_s + 1)
         view = self.gossip.view()
         self._set_cluster(result.census if result else add_up(view, {self._name: self.own}))
@@ -118,6 +120,7 @@ class CensusTaker:
             self._set_own(divide(counts, self.traffic.viewers.share)[self._name])
 
     async def _ask(self, timeout_s: float) -> _Result | None:
+        """Ask the collecting node, which may be this one; None if it does not answer."""
         nodes = counted_nodes(self.gossip.view())
         if not nodes or nodes[0].name == self._name:
             return await self._result_for(self._name)
@@ -125,6 +128,7 @@ class CensusTaker:
         return answers.get(nodes[0].name)
 
     def _set_cluster(self, census: Census) -> None:
+        """Show a new census. If a busy node has gone, keep the old viewers for `MOVE_S`, while they move to others."""
         now = time.monotonic()
         if not census.lacks_node_of(self.cluster) or now >= self._complete_at + MOVE_S:
             self.cluster = census
@@ -133,11 +137,12 @@ class CensusTaker:
             self.cluster = replace(self.cluster, refused=census.refused)
 
     def _set_own(self, own: Part) -> None:
-        """Also take back the time for which viewers have counted after they left."""
+        """Use a new part from now on, and take back the time for which viewers have counted after they left."""
         self.report_usage()
         now = time.monotonic()
         if self.own.left:
-            # A count finds only those who are in their last seconds.
+            # A count finds only those who are in the last 2 s before they are forgotten.
+            # So if it stands for 10 s, five times as many have left.
             factor = (now - self._own_at) / (VIEWER_TTL_S - LEFT_AFTER_S)
             viewers = {stream: -factor * left for stream, left in self.own.left.items()}
             self.on_usage(Usage(self._wall_s() - _AFTER_LEAVING_S, self._wall_s(), viewers, {}))
@@ -145,6 +150,7 @@ class CensusTaker:
         self._own_at = now
 
     async def _result_for(self, node: str) -> _Result:
+        """The result for a node. The first question in an interval collects the counts, and later ones share them."""
         interval = int(self._wall_s() // interval_s(self.gossip.view()))
         async with self._collecting:
             if interval != self._collected_in:

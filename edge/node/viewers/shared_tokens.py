@@ -61,6 +61,7 @@ class SharedTokens:
         return {"self": view.self_name, "window_s": WINDOW_S, "tokens": tokens, "missing": missing}
 
     async def _round(self, token_ids: Collection[str]) -> dict[str, Addresses]:
+        """Ask all nodes for the addresses of some tokens; without any, for their candidates. The result is by node."""
         ids = ".".join(("ids", *token_ids))
         own, others = await asyncio.gather(
             self._own_use(ids),
@@ -71,12 +72,12 @@ class SharedTokens:
     async def _own_use(self, ids: str) -> Addresses:
         """This node's part of a round. It has checksums in place of addresses."""
         found = await self.local(ids.split(".")[1 : CANDIDATES_MAX + 1])
-        return merge_addresses(
-            [{token_id: map(_checksum, addresses) for token_id, addresses in found.items()}]
-        )
+        checksums = {token_id: map(_checksum, addresses) for token_id, addresses in found.items()}
+        return merge_addresses([checksums])
 
 
 def _checksum(address: str) -> str:
     """The same for all addresses of an IPv6 network, because its devices change theirs."""
     version, number = parse_address(address) or (0, 0)
-    return f"{zlib.crc32(f'{version} {number >> 64 if version == 6 else number}'.encode()):x}"
+    network = number >> 64 if version == 6 else number
+    return format(zlib.crc32(f"{version} {network}".encode()), "x")

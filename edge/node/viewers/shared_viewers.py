@@ -25,9 +25,8 @@ EVERY_S = 1.0
 ASKED_MAX = 8  # nodes in one round; in a larger zone they take turns
 _QUESTION = "viewers"
 _ANSWER_S = 3.0
-_KEPT_S = (
-    60.0  # an answer counts until the next one; without it, the viewers of a busy node would count twice
-)
+# An answer counts until the next one. Without it, the viewers of a busy node would count twice.
+_KEPT_S = 60.0
 _SPREAD_SHARE = 0.9  # below this share, the viewers of this node use others as well
 
 
@@ -65,9 +64,21 @@ class SharedViewers:
             await asyncio.gather(self._compare(), asyncio.sleep(EVERY_S))
 
     async def _compare(self) -> None:
+        """One round: take a sample, ask others for theirs, and conclude the share and the common bitrate cap."""
         earlier = self._sample
-        now = time.monotonic()
         self._take_sample()
+        await self._ask_others(earlier, time.monotonic())
+        known = self._known.values()
+        answers = [other.answer for other in known]
+        # Viewers who came after the oldest answer would seem to use only this node, so they get no weight.
+        settled = min(known, key=lambda other: other.at).own_before if known else earlier
+        own = {viewer: weight if viewer in settled else 0.0 for viewer, weight in self._sample.items()}
+        self.share = own_share(own, [answer.hashes for answer in answers]) or self.share
+        caps = [answer.cap_kbps for answer in answers if answer.cap_kbps]
+        self.overload.caps.set_for_node(CapReason.SHARED, min(caps, default=None) if self.share < _SPREAD_SHARE else None)
+
+    async def _ask_others(self, own_before: ViewerSample, now: float) -> None:
+        """Ask the nodes at this address that have waited longest, and forget answers that no longer count."""
         others = [
             node for node in sharing_address(self.gossip.view()) if node.load and node.load.value.streams
         ]
@@ -75,29 +86,18 @@ class SharedViewers:
         asked = sorted(others, key=lambda node: self._asked_at[node.name])[:ASKED_MAX] if self._sample else []
         self._asked_at |= dict.fromkeys((node.name for node in asked), now)
         answers = await self.queries.ask(asked, _QUESTION, "", _Answer, _ANSWER_S)
-        oldest = now - _KEPT_S
         self._known = {
-            name: sample
-            for name, sample in self._known.items()
-            if name in self._asked_at and sample.at > oldest
+            name: known
+            for name, known in self._known.items()
+            if name in self._asked_at and known.at > now - _KEPT_S
         }
-        self._known |= {name: _Known(now, answer, earlier) for name, answer in answers.items()}
-        known = self._known.values()
-        # Viewers who came after an answer would seem to use only this node.
-        settled = min(known, key=lambda sample: sample.at).own_before if known else earlier
-        own = {viewer: weight * (viewer in settled) for viewer, weight in self._sample.items()}
-        self.share = own_share(own, [sample.answer.hashes for sample in known]) or self.share
-        caps = [
-            sample.answer.cap_kbps
-            for sample in known
-            if sample.answer.cap_kbps and self.share < _SPREAD_SHARE
-        ]
-        self.overload.caps.set_for_node(CapReason.SHARED, min(caps, default=None))
+        self._known |= {name: _Known(now, answer, own_before) for name, answer in answers.items()}
 
     def _take_sample(self) -> None:
         """Give the share to all processes that count viewers, and merge their samples."""
         key = min(self.gossip.keys.ring.keys)  # it changes at most once in a rotation
-        sampling = Sampling(self.share, int.from_bytes(hmac.digest(key, b"samples of viewers", "sha256")[:4]))
+        secret = int.from_bytes(hmac.digest(key, b"samples of viewers", "sha256")[:4])
+        sampling = Sampling(self.share, secret)
         merged = self.traffic.sample_viewers(sampling, time.monotonic())
         for sample in self.front.sample_viewers(sampling) if self.front else ():
             merged |= sample

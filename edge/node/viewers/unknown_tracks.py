@@ -24,7 +24,7 @@ _SEPARATOR = "?"  # no path has it
 
 
 class UnknownTracks:
-    """Asks and answers."""
+    """Asks other nodes which streams objects belong to, and answers their questions."""
 
     def __init__(self, cache: NodeCache, queries: MemberQueries) -> None:
         self._cache = cache
@@ -47,6 +47,7 @@ class UnknownTracks:
         return [node for node in self._queries.others() if is_serving(node)]
 
     async def _ask(self, paths: list[str]) -> None:
+        """Learn the streams of some paths from a few nodes. Without paths, they name the tracks that they used last."""
         others = self._others()
         asked = random.sample(others, min(len(others), _ASKED_MAX))
         answers = await self._queries.ask(

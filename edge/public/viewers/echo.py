@@ -29,9 +29,7 @@ class Echo(msgspec.Struct, frozen=True):
     scheme: str
     country: str  # of the address; empty if it is unknown
     from_trusted_proxy: bool
-    ignored_headers: tuple[
-        str, ...
-    ]  # names of those in which a proxy names the viewer, and that do not count
+    ignored_headers: tuple[str, ...]  # those in which a proxy names the viewer, but that do not count
     zone_address: str = ""  # of the node; empty if it has none
     address_is_proxy: bool = False  # `address` is not trusted, and the header names another one before it
     congestion_control: str = ""  # of the TCP connection from `address`; empty if it is unknown
@@ -51,6 +49,7 @@ class EchoApi:
         header = self.address_header
         is_read = request.is_proxied and header in request.headers
         named = forwarded_addresses(header, joined_field(request.headers, header)) if is_read else []
+        sent = tuple(name for name in _ADDRESS_HEADERS if name in request.headers)
         echo = Echo(
             node=self.member.name,
             zone_address=self.member.zone_url,
@@ -61,9 +60,7 @@ class EchoApi:
             from_trusted_proxy=request.is_proxied,
             address_is_proxy=bool(named) and named[0] != request.address,
             congestion_control="" if request.is_proxied else _congestion_control(request),
-            ignored_headers=()
-            if is_read
-            else tuple(name for name in _ADDRESS_HEADERS if name in request.headers),
+            ignored_headers=() if is_read else sent,
         )
         return Response(200, {"Content-Type": "application/json", **NO_STORE}, msgspec.json.encode(echo))
 
@@ -78,7 +75,10 @@ def with_connection(request: Request, transport: asyncio.BaseTransport | None) -
 
 
 def _congestion_control(request: Request) -> str:
-    """The client's address is not taken from the header, so that nobody can ask about the connections of others."""
+    """The congestion control of the request's TCP connection; empty if it is unknown.
+
+    The client's address is not taken from the header, so that nobody can ask about the connections of others.
+    """
     try:
         host, port, client_port = request.headers.get(CONNECTION_HEADER, "").split()
         server = Address(host.removeprefix("::ffff:"), int(port))

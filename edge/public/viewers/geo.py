@@ -140,16 +140,17 @@ class Locator:
         place = _merge(given, self._respell(listed)) if listed else given
         if not self.databases.has_places or (place.isp and (place.zone or place.region)):
             return place
-        places = self._places_at(self.databases.lookup(address))
+        places = self._places_at(self.databases.lookup(address))  # of equally near ones, a hash picks one
         return _merge(place, places[zlib.crc32(address.encode(errors="replace")) % len(places)])
 
     def scope(self, address: IPv4Address | IPv6Address) -> int:
         """The length of the prefix around an address within which the files say the same about zone and region."""
         table = self.places.table.places
-        text = str(address)
         scope = table.scope(address.version, int(address))
-        listed = table.lookup(text)
-        return scope if listed and (listed.zone or listed.region) else max(scope, self.databases.scope(text))
+        listed = table.lookup(str(address))
+        if listed and (listed.zone or listed.region):  # the table decides, and the databases do not matter
+            return scope
+        return max(scope, self.databases.scope(str(address)))
 
 
 @lru_cache(maxsize=8)
@@ -165,6 +166,7 @@ def _places_at(sites: Sites, location: Location) -> tuple[Place, ...]:
 
 
 def _merge(first: Place, second: Place) -> Place:
+    """`first`, completed with `second`. Zone and region come from the same one, so that they fit together."""
     zone, region = first[:2] if first.zone or first.region else second[:2]
     return Place(zone, region, first.isp or second.isp)
 

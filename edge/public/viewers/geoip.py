@@ -67,11 +67,11 @@ class Database:
             samples += [_location(record) for _, record in islice(self._reader, _FIRST_RECORDS)]
         except self.errors as error:
             raise _unusable(name, f"it is damaged or only partly written ({error})") from None
-        if not any(map(any, samples)):
+        if all(sample == UNKNOWN_LOCATION for sample in samples):
             kind = self._reader.metadata().database_type
             raise _unusable(name, f"its records ({kind}) have no country, position or provider")
         self.has_countries = any(sample.country for sample in samples)
-        self.has_places = any(any(sample[1:]) for sample in samples)
+        self.has_places = any(sample.position or sample.asn or sample.provider for sample in samples)
 
     def lookup(self, address: str) -> Location:
         """What it says about a valid address. A damaged record raises one of `errors`."""
@@ -167,9 +167,8 @@ def _location(record: Any) -> Location:
     if isinstance(country, dict):
         country = country.get("iso_code")
     is_code = isinstance(country, str) and len(country) == 2 and country.isascii() and country.isalpha()
-    point, network = (
-        part if isinstance(part := record.get(key), dict) else record for key in ("location", "traits")
-    )
+    point = record["location"] if isinstance(record.get("location"), dict) else record
+    network = record["traits"] if isinstance(record.get("traits"), dict) else record
     asn = str(network.get("autonomous_system_number") or network.get("asn")).removeprefix("AS")
     provider = network.get("isp") or network.get("autonomous_system_organization") or network.get("as_name")
     return Location(

@@ -3,7 +3,7 @@
 It follows at most `SESSIONS_MAX` sessions, chosen by a hash of their names. All others cost only that hash.
 """
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
@@ -49,7 +49,7 @@ class Survey(NamedTuple):
     def share(self, counts: Callable[[State], bool]) -> float:
         """Of the viewers whose state counts, 0 to 1."""
         counted = sum(count for (_, _, state), count in self.viewers.items() if counts(state))
-        return counted and counted / sum(self.viewers.values())
+        return counted / sum(self.viewers.values()) if counted else 0
 
 
 @dataclass(slots=True)
@@ -74,7 +74,7 @@ class HealthMeter:
         self._refused = RefusedViewers()
         self._sessions: dict[str, SessionHealth] = {}  # by viewer
         self._goodputs: dict[str, Goodput] = {}  # by viewer, if its zone is known; they outlast a silence
-        self._mask = 0  # a session is followed if its hash has none of these bits
+        self._mask = 0  # a session is followed if its hash has none of these bits: with 0b11, every fourth
         self._numbers = BoundedDict[str, _Numbers](_TRACKS_MAX)  # by track
 
     def on_request(self, viewer: str, request: Finished, now: float) -> bool:
@@ -91,6 +91,7 @@ class HealthMeter:
             goodput.requested_at = now
         if request.kind is Kind.PLAYLIST:
             session.playlist = request.path
+        # An error of the client counts only for a session that has played a live segment.
         if status >= _SERVER_ERROR or (status >= _FAILED_FROM and status != _WRONG_RANGE and session.track):
             session.on_failure(self._segment(request.target), now)
         return request.segment is not None
@@ -110,8 +111,12 @@ class HealthMeter:
 
     def on_refused(self, viewer: str, address: str, user_agent: str, refusal: str, now: float) -> None:
         """A viewer has got a response with a `Response.refusal`."""
-        is_token = refusal not in (FULL, DEGRADED, *PLACE_REASONS)
-        reason = f"token_{refusal}" if is_token else "unknown_country" if refusal == UNKNOWN else refusal
+        if refusal == UNKNOWN:
+            reason = "unknown_country"
+        elif refusal in (FULL, DEGRADED, *PLACE_REASONS):
+            reason = refusal
+        else:
+            reason = f"token_{refusal}"
         refused = Refusal(address, client_name(address, user_agent), reason)
         self._refused.add(viewer, refused, now, has_played=self.viewers.has_played(viewer))
 
@@ -120,35 +125,37 @@ class HealthMeter:
         return ViewerCounts(self.viewers.by_stream(selection, now), self._refused.count(selection, now))
 
     def survey(self, is_stuck: Callable[[str], bool], now: float) -> Survey:
-        """How the viewers are. `is_stuck` says whether the stream of a playlist is."""
-        viewers = self.viewers
-        weights = dict[tuple[str, str, State], float]()
+        """The states of all viewers, scaled up from the followed sessions. `is_stuck` gets the path of a playlist."""
+        self._forget_silent(now)
+        weights = defaultdict[tuple[str, str, State], float](float)
+        playing = dict[str, State]()
+        for name, session in self._sessions.items():
+            state = self._state(session, now, is_stream_stuck=is_stuck(session.playlist))
+            if state in (State.WELL, State.RECOVERED, State.LATE) and name in self._goodputs:
+                playing[name] = state
+            weights[*session.place, state] += self.viewers.weight(name, now)
+        scale = self.viewers.count(now) / sum(weights.values()) if weights else 0.0
+        counts = {key: scale * weight for key, weight in weights.items()}
+        by_place = [
+            (NetworkPath((zone, isp), ""), PathStats(viewers=count))
+            for (zone, isp, _), count in counts.items()
+            if zone
+        ]
+        paths = sum_paths((*by_place, *self._samples(playing, now)))
+        return Survey(counts, self._refused.by_reason(now), self._refused.overflowed, paths)
+
+    def _forget_silent(self, now: float) -> None:
+        """Stop following sessions that have ended. If few are left, follow twice as many from now on."""
         self._sessions = {
-            name: session for name, session in self._sessions.items() if viewers.is_active(name, now)
+            name: session for name, session in self._sessions.items() if self.viewers.is_active(name, now)
         }
         self._goodputs = {
             name: goodput
             for name, goodput in self._goodputs.items()
             if now < goodput.requested_at + _SILENCE_MAX_S and not hash(name) & self._mask
         }
-        playing = dict[str, State]()
-        for name, session in self._sessions.items():
-            state = self._state(session, now, is_stream_stuck=is_stuck(session.playlist))
-            if state in (State.WELL, State.RECOVERED, State.LATE) and name in self._goodputs:
-                playing[name] = state
-            key = (*session.place, state)
-            weights[key] = weights.get(key, 0.0) + viewers.weight(name, now)
         if len(self._sessions) < SESSIONS_MAX // 4:
             self._mask >>= 1
-        scale = viewers.count(now) / sum(weights.values()) if weights else 0.0
-        counts = {key: scale * weight for key, weight in weights.items()}
-        crowds = [
-            (NetworkPath((zone, isp), ""), PathStats(count))
-            for (zone, isp, _), count in counts.items()
-            if zone
-        ]
-        paths = sum_paths((*crowds, *self._samples(playing, now)))
-        return Survey(counts, self._refused.by_reason(now), self._refused.overflowed, paths)
 
     def _samples(self, viewers: Mapping[str, State], now: float) -> Iterator[tuple[NetworkPath, PathStats]]:
         """For each address, the first of these viewers that can be measured."""
@@ -164,6 +171,7 @@ class HealthMeter:
             yield NetworkPath(self._sessions[viewer].place, ""), sample
 
     def _begin(self, viewer: str, request: Finished, now: float) -> SessionHealth | None:
+        """Follow a session. If there are too many, follow only half of all, which may leave this one out (None)."""
         if not self.viewers.is_active(viewer, now):
             return None
         place = self.locator.place_of_address(request.address)
@@ -171,26 +179,28 @@ class HealthMeter:
         if place.zone and viewer not in self._goodputs:
             self._goodputs[viewer] = Goodput(client_network(request.address), now)
         if len(self._sessions) > SESSIONS_MAX:
-            mask = self._mask = 2 * self._mask + 1
+            self._mask = 2 * self._mask + 1
             self._sessions = {
-                name: session for name, session in self._sessions.items() if not hash(name) & mask
+                name: session for name, session in self._sessions.items() if not hash(name) & self._mask
             }
         return self._sessions.get(viewer)
 
     def _segment(self, target: str, sent_at: float | None = None) -> Segment | None:
-        """What live playlists say of a segment; None if nothing. The number of one that was sent is noted."""
+        """What live playlists say of a segment; None if it is not live. With `sent_at`, its number is noted."""
         pattern, number, folder = _names_of(target)
         durations = self.durations()
-        if 0 < (duration_s := duration_of(pattern, durations)) < ENDED:
-            return Segment(
-                pattern, duration_s, number, 1 if sent_at is None else self._step(pattern, number, sent_at)
-            )
-        return Segment(folder, duration_s) if 0 < (duration_s := durations.get(folder, 0)) < ENDED else None
+        duration_s = duration_of(pattern, durations)
+        if 0 < duration_s < ENDED:
+            step = 1 if sent_at is None else self._step(pattern, number, sent_at)
+            return Segment(pattern, duration_s, number, step)
+        duration_s = durations.get(folder, 0)  # other media, such as parts, is known by its folder
+        return Segment(folder, duration_s) if 0 < duration_s < ENDED else None
 
     def _step(self, track: str, number: int, now: float) -> int:
         """Note a number of a track. Return the smallest difference that was seen between two."""
         if (seen := self._numbers.get(track)) is None:
-            self._numbers.put(track, seen := _Numbers(number, 0, now))
+            seen = _Numbers(number, 0, now)
+            self._numbers.put(track, seen)
         if distance := abs(number - seen.newest):
             seen.step = min(seen.step or distance, distance)
             if number > seen.newest or distance > _BEHIND_MAX * seen.step:
@@ -203,7 +213,8 @@ class HealthMeter:
         duration_s = duration_of(session.track, self.durations())
         if duration_s == ENDED:
             return State.ENDED
-        # A player that starts again fills its buffer with segments that it has played.
+        # A player that starts again fetches old segments, and so seems to have a buffer. The numbers show that no
+        # session has got anything new.
         seen = self._numbers.get(session.track) if is_stream_stuck else None
         if seen and now > seen.advanced_at + BUFFER_SEGMENTS * duration_s:
             return State.STUCK

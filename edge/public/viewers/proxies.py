@@ -43,14 +43,14 @@ class Proxies:
     def scheme(self, headers: Mapping[str, str]) -> str:
         """The scheme with which the viewer has reached the first proxy; "" if a trusted one does not say."""
         if self.header == "Forwarded":
-            scheme = (
-                found[1] if (found := _FORWARDED_PROTO.search(joined_field(headers, self.header))) else ""
-            )
+            found = _FORWARDED_PROTO.search(joined_field(headers, self.header))
+            scheme = found[1].lower() if found else ""
         else:
-            scheme = headers.get("X-Forwarded-Proto", "").partition(",")[0].strip()
-        return scheme if (scheme := scheme.lower()) in ("http", "https") else ""
+            scheme = headers.get("X-Forwarded-Proto", "").partition(",")[0].strip().lower()
+        return scheme if scheme in ("http", "https") else ""
 
     def _find(self, address: str, forwarded: str) -> str:
+        """Go back from the sender, hop by hop. Only a trusted proxy is believed about the address before it."""
         for earlier in reversed(forwarded_addresses(self.header, forwarded)):
             if not self.is_trusted(address):
                 break

@@ -111,7 +111,7 @@ def cache_result(cache_status: str, status: int) -> str:
 
 def _text(text: str, length_max: int = _TEXT_MAX) -> str:
     """What a viewer has sent, without tokens and without bytes that are not UTF-8."""
-    if ".ey" in text or len(text) > _SESSION_ID_CHARACTERS:
+    if ".ey" in text or len(text) > _SESSION_ID_CHARACTERS:  # the search is slow, and a UUID has no token
         text = _without_tokens(text[: length_max + _TOKEN_MAX])
     return text[:length_max] if text.isascii() else text[:length_max].encode(errors="replace").decode()
 

@@ -58,7 +58,10 @@ class PlaceGuard:
 
     def authorize(self, request: Request) -> Response | None:
         """The response to a viewer who may not get an object; None for others."""
-        if not (self._restrictions and (reason := self._refusal(request, self.restricted_by(request.path)))):
+        if not self._restrictions:
+            return None
+        reason = self._refusal(request, self.restricted_by(request.path))
+        if not reason:
             return None
         self.refused[reason] += 1
         response = text_response(403, f"{REFUSAL}: {reason}\n")

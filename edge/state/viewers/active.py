@@ -67,17 +67,12 @@ class Viewers:
         self._viewers = OrderedDict[str, _Viewer]()  # by name, in the order of their latest requests
         self._players = 0
         self._sizes: dict[str, int] = {}  # number of viewers, by address
-        # Received kbit, by address with more than `UNPROVEN_MAX` viewers
+        # A crowd is an address with more than `UNPROVEN_MAX` viewers. This has the kbit that each has received.
         self._crowds: dict[str, DecayingSum] = {}
         self._uncounted = 0  # viewers of crowds that receive too little data
         self._updated_at = -math.inf
         self.overflowed = 0
-        self._share = 1.0
-
-    @property
-    def share(self) -> float:
-        """Of a viewer's requests, the share that this node gets."""
-        return self._share
+        self.share = 1.0  # of a viewer's requests, the share that this node gets
 
     def record(
         self,
@@ -147,21 +142,25 @@ class Viewers:
         return viewer.stream if (viewer := self._viewers.get(name)) else OTHER
 
     def count(self, now: float) -> int:
-        """Return the number of active viewers that count."""
+        """Forget the viewers that have expired, and return for how many the others count at this node."""
         while self._viewers and not self.is_active(oldest := next(iter(self._viewers)), now):
             self.remove(oldest)
         if self._crowds and now - self._updated_at >= _UPDATE_EVERY_S:
             self._updated_at = now
             excess = [self._sizes[address] - self._credible(address, now) for address in self._crowds]
             self._uncounted = sum([count for count in excess if count > 0])
-        counted = self._players - self._uncounted
-        # Other nodes may have the same names, but they have sent other copies.
-        names = min(counted, len(self._viewers))
-        return max(1, round(names * self._share) + counted - names) if counted > 0 else 0
+        players = self._players - self._uncounted
+        if players <= 0:
+            return 0
+        # Other nodes may have the same names, so each name counts only with `share`. Further players behind a name
+        # count in full, because they follow from copies that only this node has sent.
+        names = min(players, len(self._viewers))
+        further_players = players - names
+        return max(1, round(names * self.share) + further_players)
 
     def sample(self, sampling: Sampling, now: float) -> ViewerSample:
         """Count with a new share from now on, and return a sample of the active viewers."""
-        self._share = sampling.share
+        self.share = sampling.share
         self.count(now)
 
         def hashed(viewer: _Viewer) -> int:
@@ -171,7 +170,11 @@ class Viewers:
         return {hashed(viewer): self._credible_share(viewer.address, now) for viewer in lowest}
 
     def by_stream(self, selection: Selection, now: float) -> Count:
-        """The active viewers, without regard to `share`."""
+        """The active viewers for the census, without regard to `share`.
+
+        There may be a million. So all are first counted by stream in one quick pass, and only the unusual ones are
+        then taken out and handled one by one: those that are listed, have several players, have left, or count less.
+        """
         self.count(now)
         count = Count(selection.watching_below)
         shares = ((address, self._credible_share(address, now)) for address in self._crowds)
@@ -187,7 +190,7 @@ class Viewers:
             or (weights and viewer.address in weights)
             or (count.below and hash_of(viewer.checksum, selection.secret) < count.below)
         ]
-        alike = []
+        alike = []  # unlisted single players, which are added in bulk
         for viewer in unusual:
             ordinary[viewer.stream] -= 1
             weight = weights.get(viewer.address, 1.0)
@@ -218,8 +221,11 @@ class Viewers:
         return min(1.0, self._credible(address, now) / self._sizes[address])
 
     def _credible(self, address: str, now: float) -> int:
-        """How many viewers of a crowd count. They receive only a share of their data here."""
-        return UNPROVEN_MAX + int(self._crowds[address].rate(now) / VIEWER_MIN_KBPS / self._share)
+        """How many viewers of a crowd count: `UNPROVEN_MAX`, and one for each `VIEWER_MIN_KBPS` that it receives.
+
+        With 5,000 kbit/s these are 16 + 50. If this node sends only half of their data (`share`), 16 + 100.
+        """
+        return UNPROVEN_MAX + int(self._crowds[address].rate(now) / VIEWER_MIN_KBPS / self.share)
 
     def _add(self, name: str, address: str, now: float) -> _Viewer | None:
         """Add a viewer, unless its address has too many."""
@@ -234,15 +240,18 @@ class Viewers:
         return viewer
 
     def _set_players(self, viewer: _Viewer, players: int) -> None:
+        """Change the number of a viewer's players, and with it the totals and whether its address is a crowd."""
         added = players - viewer.players
         viewer.players = players
         self._players += added
         if not (address := viewer.address):
             return
-        size = self._sizes[address] = self._sizes.get(address, 0) + added
+        size = self._sizes.get(address, 0) + added
+        self._sizes[address] = size
         if size > UNPROVEN_MAX:
             self._crowds.setdefault(address, DecayingSum())
-            self._uncounted += max(0, min(added, size - UNPROVEN_MAX))  # until the next update
+            # New players of a crowd do not count until `count` has compared them with its data.
+            self._uncounted += max(0, min(added, size - UNPROVEN_MAX))
         elif added < 0:
             self._crowds.pop(address, None)
             if not size:
@@ -252,7 +261,11 @@ class Viewers:
 
 
 def _proving_kbit(size_bytes: int, track: Track) -> float:
-    """For how much data a response counts. A radio stream has less than `VIEWER_MIN_KBPS`, and comes in bursts."""
+    """For how much data a response counts when a crowd has to prove its viewers.
+
+    A radio stream has less than `VIEWER_MIN_KBPS`, and comes in bursts. So a small segment counts up to
+    `_RADIO_FACTOR` times, unless it is only the audio or the subtitles beside a video.
+    """
     kbit = _KBIT_PER_BYTE * size_bytes
     enough_kbit = 2 * VIEWER_MIN_KBPS * track.segment_s
     if kbit >= enough_kbit or (track.is_listed and not track.is_variant):

@@ -64,7 +64,10 @@ class Count(Struct):
 
     @classmethod
     def merge(cls, counts: Sequence[Count], below: int = HASHES) -> Count:
-        """The sum of several, within the bounds. It lists only hashes that all of them list, up to `below`."""
+        """The sum of several counts. It lists only hashes that all of them list, and only those under `below`.
+
+        Beyond `LISTED_MAX`, the highest hashes join the rest. Beyond `LABELS_MAX`, the smallest labels join `OTHER`.
+        """
         clients = [client for count in counts for client in count.listed]
         too_many = sorted(client.hashed for client in clients)[LISTED_MAX:]
         merged = cls(min([below, *(count.below for count in counts), *too_many[:1]]))

@@ -60,7 +60,7 @@ class SegmentCopies:
         self._counted_at = -math.inf
 
     def add(self, segment: StreamObject, now: float) -> None:
-        """Count a copy."""
+        """Count a copy of a segment. A second copy, or a change of variant, is a sign of several players."""
         track, number, _ = segment
         if (segments := self._tracks.get(track)) is None:
             self._expire(now)
@@ -111,8 +111,10 @@ def count_players(tracks: list[TrackCopies]) -> dict[str, int]:
     unlisted = dict[str, int]()
     for track, copies in _merge_variants(tracks):
         if len(copies) >= SEGMENTS_MIN:
+            # The most copies that `SEGMENTS_MIN` segments reach: 3, 2, 2, 2 and 1 copies show two players.
+            count = sorted(copies.values())[-SEGMENTS_MIN]
             found = listed if track.is_listed else unlisted
-            found[track.stream] = max(found.get(track.stream, 0), sorted(copies.values())[-SEGMENTS_MIN])
+            found[track.stream] = max(found.get(track.stream, 0), count)
     # Unlisted tracks may be the audio and the video of the same players, so they are not added.
     choices = (listed, *({stream: count} for stream, count in unlisted.items()))
     players = max(choices, key=lambda choice: sum(choice.values()))
@@ -120,7 +122,10 @@ def count_players(tracks: list[TrackCopies]) -> dict[str, int]:
 
 
 def _merge_variants(tracks: list[TrackCopies]) -> Iterable[TrackCopies]:
-    """Add up the copies of each track, and of all variants of a stream. Some nodes may not know it as one."""
+    """Add up the copies of each track over all nodes. All variants of a stream become one track.
+
+    A node without the multivariant playlist does not know that a track is a variant, so the best informed one counts.
+    """
     by_knowledge = sorted(
         (track for track, _ in tracks), key=lambda track: track.is_listed + track.is_variant
     )

@@ -84,16 +84,16 @@ class PlaceMeter:
 
     def summary(self, zone: str, isp: str, now: float) -> PlaceQuality:
         """Return the averages, rounded."""
-        stalls = 0
+        stalls = 0  # per mille of the requests
         if self._requests and self._are_stalls_confirmed():
-            stalls = round(1000 * self._stalls / self._requests / _STALL_STEP)
+            stalls = _STALL_STEP * round(1000 * self._stalls / self._requests / _STALL_STEP)
         return PlaceQuality(
             zone=zone,
             isp=isp,
             sessions=round_to_two_digits(self.sessions(now)),
             kbps=round_to_two_digits(self._kbps_sum / self._kbps_count) if self._kbps_count else 0,
             reach_kbps=self._lower_quartile_kbps(),
-            stalls=min(1000, _STALL_STEP * stalls),
+            stalls=min(1000, stalls),
         )
 
     def _are_stalls_confirmed(self) -> bool:
@@ -155,12 +155,13 @@ class QualityMeter:
         return tuple(sorted(places[:PLACES_TOLD], key=lambda place: (place.zone, place.isp)))
 
     def _place(self, key: tuple[str, str]) -> PlaceMeter | None:
-        meter = self._places.get(key)
-        if meter is None and len(self._places) < PLACES_MAX:
-            meter = self._places[key] = PlaceMeter()
-        if meter is None:
-            self.overflowed += 1
-        return meter
+        """The meter of a zone and provider; None if there are too many."""
+        if key not in self._places:
+            if len(self._places) >= PLACES_MAX:
+                self.overflowed += 1
+                return None
+            self._places[key] = PlaceMeter()
+        return self._places[key]
 
     def __len__(self) -> int:
         return len(self._places)

@@ -28,10 +28,10 @@ class _Sessions(Struct, gc=False):
     """Those with the same `Refusal`."""
 
     checksum: int
-    latest: str = ""
+    latest: str = ""  # the session that was refused last
     refused_at: float = 0.0
     count: int = 0
-    distinct: dict[str, None] = {}
+    distinct: dict[str, None] = {}  # those that have shown to be players of their own
 
     @property
     def players(self) -> int:
@@ -49,10 +49,13 @@ class RefusedViewers:
         self.overflowed = 0  # refusals beyond one of the limits
 
     def add(self, viewer: str, refusal: Refusal, now: float, *, has_played: bool = False) -> None:
-        """Note a refusal."""
+        """Note that a viewer was refused. `viewer` is its session, or without one the same as `refusal.client`."""
         sessions = self._sessions.get(refusal) or _Sessions(checksum_of(refusal.client), viewer)
-        overlaps = viewer in self._last and viewer != sessions.latest
-        is_distinct = viewer != refusal.client and (has_played or overlaps or viewer in sessions.distinct)
+        has_session = viewer != refusal.client  # a player may name its session in only some requests
+        overlaps = (
+            viewer in self._last and viewer != sessions.latest
+        )  # it tries again after a later one began
+        is_distinct = has_session and (has_played or overlaps or viewer in sessions.distinct)
         self.remove(viewer)
         if len(self._last) >= REFUSED_MAX or self._by_address[refusal.address] >= PER_ADDRESS_MAX:
             self.overflowed += 1
@@ -63,7 +66,7 @@ class RefusedViewers:
         before = sessions.players
         sessions.count += 1
         sessions.refused_at = now
-        if viewer != refusal.client:  # a player may name its session in only some requests
+        if has_session:
             sessions.latest = viewer
         if is_distinct:
             sessions.distinct[viewer] = None
@@ -87,7 +90,10 @@ class RefusedViewers:
 
     def by_reason(self, now: float) -> Counter[str]:
         """How many there are, by the reason of their last refusal."""
-        while self._last and self._last[oldest := next(iter(self._last))][0] <= now - REFUSED_FOR_S:
+        while self._last:
+            oldest, (refused_at, _) = next(iter(self._last.items()))
+            if refused_at > now - REFUSED_FOR_S:
+                break
             self.remove(oldest)
         return +self._by_reason
 

@@ -41,13 +41,17 @@ class SentBytes:
         self._guesses.put((target, stream), (earlier_bytes + size_bytes, since))
 
     def correct(self, stream_of: Callable[[str, float], str], now: float) -> None:
-        """Check the next guesses, if that is due. `stream_of` gets a target and the time; empty means unknown."""
+        """Move guessed bytes to their stream, where `stream_of` knows it by now; it returns "" where it does not.
+
+        A round over all guesses begins every `CORRECT_EVERY_S`, and each call checks at most `CHECKS_MAX` of them.
+        """
         if not self._unchecked:
             if now < self._correct_at:
                 return
             self._correct_at = now + CORRECT_EVERY_S
             self._unchecked = list(self._guesses)
-        due, self._unchecked = self._unchecked[:CHECKS_MAX], self._unchecked[CHECKS_MAX:]
+        due = self._unchecked[:CHECKS_MAX]
+        del self._unchecked[:CHECKS_MAX]
         for target, guessed in filter(self._guesses.__contains__, due):
             size_bytes, since = self._guesses[target, guessed]
             if stream := stream_of(target, now):

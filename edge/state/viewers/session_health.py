@@ -6,7 +6,7 @@ a stall. Times are monotonic seconds.
 
 import math
 from collections import deque
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import NamedTuple
 
@@ -63,29 +63,18 @@ class _Track:
     empty_at: float
 
 
+@dataclass(slots=True, eq=False)
 class SessionHealth:
-    """One session, at a place: a zone and a provider."""
+    """The buffers of one session."""
 
-    __slots__ = (
-        "_failed_at",
-        "_failed_track",
-        "_late_until",
-        "_latest",
-        "_tracks",
-        "place",
-        "playlist",
-        "track",
-    )
-
-    def __init__(self, place: tuple[str, str]) -> None:
-        self.place = place
-        self.playlist = ""  # the path of the last one that it has requested
-        self.track = ""  # of the last live segment that it has got
-        self._tracks: dict[str, _Track] = {}  # by `Segment.buffer`
-        self._latest: _Track | None = None  # that has got the last segment
-        self._failed_track: _Track | None = None
-        self._failed_at = -math.inf
-        self._late_until = -math.inf
+    place: tuple[str, str]  # zone and provider
+    playlist: str = ""  # the path of the last one that it has requested
+    track: str = ""  # of the last live segment that it has got
+    _tracks: dict[str, _Track] = field(default_factory=dict)  # by `Segment.buffer`
+    _latest: _Track | None = None  # that has got the last segment
+    _failed_track: _Track | None = None
+    _failed_at: float = -math.inf
+    _late_until: float = -math.inf
 
     def is_empty(self, segment: Segment | None, now: float) -> bool:
         """Whether the buffer for a segment has run out."""
@@ -96,12 +85,12 @@ class SessionHealth:
         self, segment: Segment | None, now: float, *, buffer_s: float = 0.0, has_stalled: bool = False
     ) -> None:
         """A segment was sent; None if it is not live. The other arguments are what the player says with CMCD."""
-        if self._failed_track is None:
+        if self._failed_track is None:  # a failure before the first live segment ends with any segment
             self._failed_at = -math.inf
         late_s = self._add(segment, now, buffer_s) if segment else 0.0
         if has_stalled:
             late_s = max(late_s, segment.duration_s / 2 if segment else 1.0)
-        # For as long as the stall has lasted, so that the share of late sessions is that of stalled time.
+        # It counts as late for as long as the stall has lasted, so the share of late sessions is that of stalled time.
         if late_s > 0:
             self._late_until = max(self._late_until, now + min(late_s, _REMEMBERED_S))
 
@@ -121,21 +110,24 @@ class SessionHealth:
         return State.RECOVERED if now < self._late_until + _REMEMBERED_S else State.WELL
 
     def _add(self, segment: Segment, now: float, buffer_s: float) -> float:
-        """Add a segment to its track. Return by how many seconds it was late; at most 0 if it was not."""
+        """Add a segment to the buffer of its track. Return by how many seconds it was late; at most 0 if it was not."""
         track = self._tracks.get(segment.buffer)
         duration_s = segment.duration_s
         self.track = segment.track
         usual_s = BUFFER_SEGMENTS * duration_s
-        advance = 1
+        advance = 1  # segments since the last one
         if track and track.number is not None and segment.number is not None:
             advance = round((segment.number - track.number) / segment.step)
-        if track and not advance:
+        if track and not advance:  # the same segment again
             return 0.0
+        # Skipped segments have come from other nodes, and have filled the buffer too.
         late_s = now - track.empty_at - (advance - 1) * duration_s if track else 0.0
-        if track is None or not 0 < advance <= _SKIPPED_MAX or late_s > _PAUSE_S:
+        if track is None or not 0 < advance <= _SKIPPED_MAX or late_s > _PAUSE_S:  # a start, seek or pause
             self._begin(segment.buffer, _Track(segment.number, now + usual_s))
             return 0.0
-        if buffer_s >= (BUFFER_SEGMENTS - 1) * duration_s:
+        if (
+            buffer_s >= (BUFFER_SEGMENTS - 1) * duration_s
+        ):  # the player reports a good buffer, and is believed
             late_s = min(late_s, -buffer_s + duration_s)  # the download has taken some of it
         left_s = max(0.0, -late_s)
         left_s += duration_s * (_CREDIT_BELOW if left_s + duration_s < usual_s else _CREDIT_ABOVE)
@@ -145,6 +137,7 @@ class SessionHealth:
         return late_s
 
     def _begin(self, name: str, track: _Track) -> None:
+        """Follow a track from now on, in place of the one that ran empty first if there are too many."""
         if name not in self._tracks and len(self._tracks) == _TRACKS_MAX:
             del self._tracks[min(self._tracks, key=lambda track_name: self._tracks[track_name].empty_at)]
         self._tracks[name] = self._latest = track
@@ -155,6 +148,7 @@ def _is_empty(track: _Track | None, now: float) -> bool:
     return track is None or now > track.empty_at
 
 
+@dataclass(slots=True, eq=False)
 class Goodput:
     """The rate at which one session receives live media. It falls when the player stalls or takes a lower rendition.
 
@@ -162,26 +156,16 @@ class Goodput:
     durations that end at the latest request, so a viewer who leaves does not look slow.
     """
 
-    __slots__ = (
-        "_began_at",
-        "_recent",
-        "_returned_at",
-        "_sent",
-        "_usual_at",
-        "_usual_kbps",
-        "network",
-        "requested_at",
-    )
-
-    def __init__(self, network: str, now: float) -> None:
-        self.network = network  # see `client_network`
-        self.requested_at = now  # set it at each request
-        self._sent = deque[tuple[float, int]](maxlen=_RESPONSES_MAX)
-        self._recent = deque[Segment](maxlen=_RECENT_MAX)
-        self._returned_at = -math.inf
-        self._began_at = now
-        self._usual_kbps = 0.0
-        self._usual_at = now
+    network: str  # see `client_network`
+    requested_at: float  # the caller sets it at each request
+    _sent: deque[tuple[float, int]] = field(
+        default_factory=lambda: deque(maxlen=_RESPONSES_MAX)
+    )  # time, bytes
+    _recent: deque[Segment] = field(default_factory=lambda: deque(maxlen=_RECENT_MAX))
+    _began_at: float = 0.0  # of the first live segment
+    _returned_at: float = -math.inf  # from another node
+    _usual_kbps: float = 0.0
+    _usual_at: float = -math.inf
 
     def on_segment(self, segment: Segment | None, size_bytes: int, now: float) -> None:
         """A segment was sent; None if it is not live."""
@@ -205,12 +189,12 @@ class Goodput:
         kbits = [_KBIT_PER_BYTE * size_bytes for at, size_bytes in self._sent if at > since]
         kbps = sum(kbits) / window_s
         # A player that fills its buffer receives more than it plays.
-        played_kbps = (
-            kbps if segment.number is None else min(kbps, max(kbits, default=0) / segment.duration_s)
-        )
-        self._usual_kbps = max(
-            played_kbps, self._usual_kbps * math.exp((self._usual_at - now) / _USUAL_TAU_S)
-        )
+        played_kbps = kbps
+        if segment.number is not None:
+            played_kbps = min(kbps, max(kbits, default=0) / segment.duration_s)
+        # The usual rate is the highest so far, which fades to 37% in `_USUAL_TAU_S`.
+        faded_kbps = self._usual_kbps * math.exp((self._usual_at - now) / _USUAL_TAU_S)
+        self._usual_kbps = max(played_kbps, faded_kbps)
         self._usual_at = now
         return kbps
 

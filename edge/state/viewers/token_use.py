@@ -47,13 +47,13 @@ class TokenUse:
             self._current_sessions.setdefault(key_reference, 1)
 
     def sessions(self, now: float) -> KeySessions:
-        """A session is a token at an address."""
+        """How many sessions have used each signing key. A session is a token at an address."""
         if now >= self._turn_at:
             self._turn(now)
         return dict(self._previous_sessions), dict(self._current_sessions)
 
     def addresses(self, token_ids: Collection[str], now: float) -> Addresses:
-        """Those of some tokens; without any, those of the tokens with the most addresses, if they have several."""
+        """The addresses of some tokens. Without `token_ids`, of the tokens that were used from several."""
         if now >= self._turn_at:
             self._turn(now)
         halves = (self._previous, self._current)
@@ -65,6 +65,7 @@ class TokenUse:
         )
 
     def _turn(self, now: float) -> None:
+        """Begin the next half of the window. After a long silence, the current half is too old to keep."""
         is_adjacent = now < self._turn_at + WINDOW_S / 2
         self._previous = self._current if is_adjacent else {}
         self._current = {}
