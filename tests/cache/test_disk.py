@@ -8,7 +8,7 @@ import pytest
 
 from cache.disk_world import Gate, disk_world, forget, tier, written
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT, ask, body_of
-from edge.cache.disk import scan
+from edge.cache.disk import reader
 from edge.model import ConfigError
 
 HOUR = {"Cache-Control": "max-age=3600", "ETag": '"a"', "Content-Type": "video/mp4"}
@@ -209,7 +209,7 @@ async def test_the_cache_starts_before_a_long_scan_ends(world, monkeypatch):
     world.origin.serve(SEGMENT, b"old", HOUR)
     await ask(await world.start())
     await world.stop()
-    gate = Gate(monkeypatch, scan, "_read_headers")
+    gate = Gate(monkeypatch, reader, "_read_headers")
     cache = await world.start(disk_start_s=0.01)
     assert cache.store.tiers[1].objects == 0
     world.origin.serve(SEGMENT, b"new", HOUR)
@@ -226,7 +226,7 @@ async def test_an_older_file_that_is_not_scanned_yet_is_dropped_too(world, monke
     world.origin.serve(SEGMENT, b"old", HOUR)
     await ask(await world.start())
     await world.stop()
-    gate = Gate(monkeypatch, scan, "_read_headers")
+    gate = Gate(monkeypatch, reader, "_read_headers")
     cache = await world.start(disk_start_s=0.01)
     world.origin.serve(SEGMENT, b"new", {"Cache-Control": "max-age=5"})
     assert (await ask(cache)).body == b"new"

@@ -8,7 +8,7 @@ import pytest
 from cache.disk_world import Gate, forget, recorded, tier, written
 from cache.fake_origin import SEGMENT, ask, body_of, read
 from edge.cache.disk import purge_recorder as recorder
-from edge.cache.disk import scan
+from edge.cache.disk import reader
 from edge.cache.disk.journal import REMOVED, UNTOUCHED, Journal, PurgeTable, Record, read_journal
 from edge.cache.purge import Purge, revalidate_all
 from edge.http.body import Body
@@ -145,7 +145,7 @@ async def test_a_purge_of_a_response_whose_file_is_open(world, purge):
 async def test_a_purge_during_the_scan(world, monkeypatch, purge):
     await cached(world)
     await world.stop()
-    gate = Gate(monkeypatch, scan, "_read_headers")
+    gate = Gate(monkeypatch, reader, "_read_headers")
     cache = await world.start(disk_start_s=0.01)
     assert cache.purge(purge) == 0  # the scan has not found it yet
     gate.open()

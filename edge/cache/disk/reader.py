@@ -17,9 +17,10 @@ from edge.cache.settings import CacheSettings
 from edge.http.body import BrokenBodyError
 from edge.http.response import StoredResponse
 
-THREADS = 4
+THREADS = 4  # disks answer several reads at a time
 READS_MAX = 256  # queued and running
 OPEN_MAX = 64  # files
+_BATCH_FILES = 128  # of a scan
 _SLOWEST_BYTES_S = 20e6  # a large body takes longer, because its digest is checked first
 _PROCESS_LIMITS = frozenset({errno.EMFILE, errno.ENFILE, errno.ENOMEM})  # errors that do not concern the file
 
@@ -133,3 +134,40 @@ class Reader:
         if self.index.peek(key) is entry:  # otherwise the file was removed on purpose
             self.context.counters.disk_failed("damaged")
             self.index.drop(key)
+
+
+async def scan(
+    files: Files, serials: list[int], on_header: Callable[[int, ObjectHeader | None], None]
+) -> None:
+    """Read the headers of all files, in order.
+
+    Args:
+        files: of the tier.
+        serials: numbers of the files, the oldest first.
+        on_header: called with each number and header; None if the file is damaged or cannot be read.
+    """
+    workers = Workers("edge-disk-scan", THREADS, 2 * THREADS)
+    try:
+        for first in range(0, len(serials), _BATCH_FILES * THREADS):
+            batches = [
+                serials[start : start + _BATCH_FILES]
+                for start in range(first, first + _BATCH_FILES * THREADS, _BATCH_FILES)
+            ]
+            results = await asyncio.gather(*(workers.run(_read_headers, files, batch) for batch in batches))
+            for batch, headers in zip(batches, results, strict=True):
+                for serial, header in zip(batch, headers, strict=True):
+                    on_header(serial, header)
+                await asyncio.sleep(0)
+    finally:
+        workers.close()
+
+
+def _read_headers(files: Files, serials: list[int]) -> list[ObjectHeader | None]:
+    return [_read_header(files, serial) for serial in serials]
+
+
+def _read_header(files: Files, serial: int) -> ObjectHeader | None:
+    try:
+        return files.read_header(serial)
+    except DamagedError, OSError:
+        return None

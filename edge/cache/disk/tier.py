@@ -27,8 +27,7 @@ from edge.cache.disk.journal import REMOVED, PurgeTable, Record
 from edge.cache.disk.layout import encode_meta, size_on_disk
 from edge.cache.disk.open import OpenedFolder, open_folder
 from edge.cache.disk.purge_recorder import DiskSync, PurgeRecorder
-from edge.cache.disk.reader import DiskContext, Reader
-from edge.cache.disk.scan import scan
+from edge.cache.disk.reader import DiskContext, Reader, scan
 from edge.cache.disk.workers import BusyError, Workers
 from edge.cache.disk.writer import Job, Writer, failure_reason
 from edge.cache.purge import Purge
