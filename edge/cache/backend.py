@@ -30,10 +30,7 @@ class Purges(Protocol):
     def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0) -> int:
         """Start a purge and return how many stored objects it matches, as far as is known.
 
-        Args:
-            purge: the paths or tags to purge.
-            ident: id of the order.
-            issued_s: seconds since it was ordered.
+        `ident` is the id of its order, which was issued `issued_s` ago.
         """
 
     def when_recorded(self, callback: Callable[[], None]) -> None:

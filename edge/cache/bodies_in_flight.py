@@ -75,14 +75,7 @@ class _Share:
 
 
 class BodiesInFlight:
-    """The bodies of one cache that are in memory without being stored.
-
-    Args:
-        bytes_max: limit for the sum of their sizes.
-        store: the stored responses.
-        counters: of the cache.
-        services: tell whose a stored body is.
-    """
+    """The bodies of one cache that are in memory without being stored, up to `bytes_max` in all."""
 
     def __init__(
         self, bytes_max: int, store: TieredStore, counters: CacheCounters, services: ServiceIndex

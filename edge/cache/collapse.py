@@ -176,9 +176,7 @@ class Fills:
     def purge(self, purge: Purge, matched: Mapping[str, object]) -> None:
         """Make sure that new requests get neither failures nor responses from before a purge.
 
-        Args:
-            purge: what was purged.
-            matched: keys of the purged stored responses. There may be many, so this only looks keys up.
+        `matched` has the keys of the purged stored responses. There may be many, so this only looks keys up.
         """
         self._purges += 1
         self.filler.large.purge(purge)

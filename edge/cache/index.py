@@ -30,13 +30,7 @@ class Purgeable(Protocol):
 
 
 class IndexedStore[Value: Purgeable](Store[Value]):
-    """A store from which objects can be purged by path, prefix and tag.
-
-    Args:
-        bytes_max: limit for the sum of sizes.
-        objects_max: limit for the number of values.
-        slice_objects: a purge of more objects is applied in slices of this size.
-    """
+    """A store from which objects can be purged by path, prefix and tag, `slice_objects` at a time."""
 
     def __init__(self, bytes_max: int, objects_max: int, slice_objects: int = SLICE_OBJECTS) -> None:
         super().__init__(bytes_max, objects_max)
@@ -75,10 +69,6 @@ class IndexedStore[Value: Purgeable](Store[Value]):
         """Remove the objects that `purge` matches, or make them stale if it is soft.
 
         This takes effect immediately. If `pending_purges` is not 0 afterwards, the caller has to call `sweep`.
-
-        Args:
-            purge: what to purge.
-            now: the cache's clock.
 
         Returns:
             The keys of the matching objects, including stale ones, with the time since when each one is stale, or None

@@ -61,12 +61,7 @@ def lifetime(
 ) -> Lifetime | None:
     """How long a response may be used; None if it must not be stored.
 
-    Args:
-        target: of the request.
-        status: of the response.
-        headers: of the response, case-insensitive.
-        playlist: the parsed body; None for media and for playlists that cannot be parsed.
-        settings: defaults of stale-if-error.
+    `headers` are case-insensitive. `playlist` is None for media, and for playlists that cannot be parsed.
     """
     control, is_targeted = _control(headers)
     if is_personal(status, headers) or not (status in _STORABLE or status in _REDIRECTS):
@@ -117,12 +112,7 @@ def parse_age(headers: Mapping[str, str]) -> float:
 
 
 def viewer_cache_control(field: str, life: Lifetime) -> str:
-    """The Cache-Control field of a playlist for viewers, who must not store it for longer than this cache.
-
-    Args:
-        field: the origin's Cache-Control, or "".
-        life: how long this cache uses the response.
-    """
+    """The origin's Cache-Control `field` of a playlist, changed so that viewers store it no longer than this cache."""
     control = parse_directives(field)
     if "no-cache" in control:
         return field

@@ -19,13 +19,8 @@ def linked_paths(
     For a multivariant playlist these are media playlists. For a media playlist or an MPD they are the initialization
     segments, and the last segments if it is live, or else the first.
 
-    Args:
-        key: cache key of the playlist.
-        playlist: the parsed body.
-        body: of the response.
-        now: Unix time, for a live MPD without a timeline.
-        only_lowest: nobody has announced it. So only the lowest video and its default audio, and only under keys that
-            all players use.
+    `only_lowest` is for a stream that nobody has announced. It gives only the lowest video and its default audio, and
+    only under keys that all players use. `now` is Unix time, for a live MPD without a timeline.
     """
     match playlist:
         case MultivariantPlaylist():

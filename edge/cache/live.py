@@ -5,6 +5,7 @@ Several playlists may list the same segments. One that is behind the others, or 
 
 import math
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from itertools import pairwise
 from typing import NamedTuple
 
@@ -64,17 +65,14 @@ class LiveReport(NamedTuple):
     rewinds: dict[str, float]
 
 
+@dataclass(eq=False, repr=False)
 class LiveStreams:
-    """The live streams that this node has playlists of. Each table has a bound.
+    """The live streams that this node has playlists of. Each table has a bound."""
 
-    Args:
-        clock: the cache's.
-        text_of: the text of the cache key of a target; empty if it is invalid.
-    """
+    clock: Callable[[], float]  # the cache's
+    text_of: Callable[[str], str] = str  # the text of the cache key of a target; empty if it is invalid
 
-    def __init__(self, clock: Callable[[], float], text_of: Callable[[str], str] = str) -> None:
-        self._clock = clock
-        self._text_of = text_of
+    def __post_init__(self) -> None:
         self._windows = Windows(PATTERNS_MAX)
         self._edges = BoundedDict[str, _Edge](PATTERNS_MAX)  # by playlist
         self._ended = BoundedDict[str, None](PATTERNS_MAX)  # playlists that were live
@@ -111,7 +109,7 @@ class LiveStreams:
                 patterns = (split_number(key)[0] for key in before.expected)
                 self.durations.end((*patterns, f"{folder_of(path)}/"))
             return self._learn_mpd(path, playlist) if playlist.live and not playlist.is_patch else []
-        decided = self._windows.learn(path, playlist, self._clock(), was_live=before is not None)
+        decided = self._windows.learn(path, playlist, self.clock(), was_live=before is not None)
         if playlist.ended:
             self.durations.end((*decided, *map(folder_of, before.expected if before else ())))
             return []
@@ -125,7 +123,7 @@ class LiveStreams:
         for name in media_names(path, mpd):
             self._mpd_segment_s.put(name, segment_s)
         listed, upcoming = (
-            [self._text_of(linked_target(path, uri)) for uri in uris] for uris in (mpd.listed, mpd.upcoming)
+            [self.text_of(linked_target(path, uri)) for uri in uris] for uris in (mpd.listed, mpd.upcoming)
         )
         listings = dict.fromkeys(upcoming, Listing.NEXT) | dict.fromkeys(listed, Listing.LISTED)
         self._expect(path, listings, segment_s, whole=listed)
@@ -136,7 +134,7 @@ class LiveStreams:
 
     def _learn_edge(self, path: str, playlist: MediaPlaylist) -> list[str]:
         def key_of(uri: str) -> str:
-            return self._text_of(linked_target(path, uri))
+            return self.text_of(linked_target(path, uri))
 
         last = playlist.segments[-1]
         segment_s = playlist.target_duration_s
@@ -152,7 +150,7 @@ class LiveStreams:
         if has_ranges and not last.byte_range:
             listings |= {key: Listing.GROWING for key in listings if key not in segments}
             pattern, number = split_number(listed[len(parts) - 1])
-            self._grows_after.put(pattern, _Growth(number, segment_s, self._clock() + _GROWS_S))
+            self._grows_after.put(pattern, _Growth(number, segment_s, self.clock() + _GROWS_S))
         if last.byte_range and newest not in self._whole:
             self._growing.put(newest, None)
         if segment_s:
@@ -236,15 +234,15 @@ class LiveStreams:
 
     def on_viewer_request(self, path: str) -> None:
         """A viewer requests media. This runs for every hit and has to be fast."""
-        self._watched_at.put(path.rpartition("/")[0], self._clock())
+        self._watched_at.put(path.rpartition("/")[0], self.clock())
 
     def is_watched(self, target: str) -> bool:
         """Whether viewers have requested media from the folder of a target lately."""
-        return self._clock() < self._watched_at.get(folder_of(target), -math.inf) + _WATCHED_S
+        return self.clock() < self._watched_at.get(folder_of(target), -math.inf) + _WATCHED_S
 
     def watched_folders(self) -> int:
         """The number of folders for which `is_watched` holds. Most renditions have one each."""
-        since = self._clock() - _WATCHED_S
+        since = self.clock() - _WATCHED_S
         return sum(watched_at > since for watched_at in self._watched_at.values())
 
     def content(self, target: str) -> Content:
@@ -320,7 +318,7 @@ class LiveStreams:
             return None
         pattern, number = split_number(target)
         growth = self._grows_after.get(pattern)
-        if growth is None or number <= growth.after or self._clock() > growth.until:
+        if growth is None or number <= growth.after or self.clock() > growth.until:
             return None
         return Expected(Listing.GROWING, growth.segment_s)
 

@@ -119,33 +119,24 @@ def split_prefix(value: str) -> tuple[str, tuple[str, ...]]:
     return prefix, tuple(others.split(",")) if others else ()
 
 
-def matches_key(purge: Purge, key: str) -> bool:
-    """Whether a purge by URL or prefix matches a cache key."""
-    if purge.what == "url":
-        return purge.value in (path_of(key), target_of(key))  # with its variants and slices
-    return purge.what == "prefix" and bool(matching_keys(purge, (key,)))
-
-
 def matching_keys(purge: Purge, keys: Iterable[str]) -> list[str]:
-    """The keys for which `matches_key` is true, in their order."""
+    """The cache keys that a purge by URL or prefix matches, in their order."""
     if purge.what == "prefix":  # without a function call for each of up to 100,000 keys
         prefix, left_out = split_prefix(purge.value)
         matched = [key for key in keys if key.startswith(prefix)]
         return [key for key in matched if not key.startswith(left_out)] if left_out else matched
-    return [key for key in keys if matches_key(purge, key)]
+    if purge.what == "url":  # with its variants and slices
+        return [key for key in keys if purge.value in (path_of(key), target_of(key))]
+    return []
 
 
 def matches(purge: Purge, key: str, tags: Iterable[str]) -> bool:
     """Whether a purge matches a response with this cache key and these tags."""
-    return purge.value in tags if purge.what == "tag" else matches_key(purge, key)
+    return purge.value in tags if purge.what == "tag" else bool(matching_keys(purge, (key,)))
 
 
 def parse_tags(headers: Mapping[str, str]) -> Tags:
-    """The tags in all Surrogate-Key and Cache-Tag fields of a response, at most `TAGS_MAX`.
-
-    Args:
-        headers: of the response; if it has several fields of one name, `items` returns all of them.
-    """
+    """The tags in all Surrogate-Key and Cache-Tag fields of a response, also repeated ones; at most `TAGS_MAX`."""
     valid: dict[str, None] = {}
     ignored = 0
     for tag in _split_fields(headers):

@@ -25,13 +25,9 @@ class PurgeLog:
         self._latest_at = -math.inf  # of all purges
 
     def add(self, purge: Purge, now: float, issued_s: float = 0.0) -> None:
-        """Note a purge that is applied now.
+        """Note a purge that is applied now, and was issued `issued_s` ago.
 
-        Args:
-            purge: what is purged.
-            now: the time.
-            issued_s: seconds since it was issued. A node that was unreachable or has restarted applies purges late.
-                They must not match responses that are much newer than the purge.
+        A node that was unreachable or has restarted applies purges late. They must not match much newer responses.
         """
         name = (purge.what, purge.value)
         issued_at = min(now, now - issued_s + _AGE_ERROR_S)

@@ -6,7 +6,7 @@ with the dynamic thresholds of a switch's buffer. So nothing is set aside for id
 
 import asyncio
 from collections.abc import Callable, Hashable
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from enum import IntEnum
 
 
@@ -47,18 +47,17 @@ class _Waiter:
     granted: asyncio.Future[None] = field(default_factory=asyncio.Future)
 
 
+@dataclass(eq=False, repr=False)
 class SharedLimit:
-    """A number of fills, connections or bytes. A holder is any object that stands for one use of them.
+    """A number of fills, connections or bytes. A holder is any object that stands for one use of them."""
 
-    Args:
-        size: the limit. A larger amount is granted only while nothing else is.
-        is_of_one_service: live fills need leave nothing free, because no other service uses the limit.
-    """
+    size: int  # the limit. A larger amount is granted only while nothing else is.
+    _: KW_ONLY
+    # Live fills need leave nothing free, because no other service uses the limit
+    is_of_one_service: bool = False
 
-    def __init__(self, size: int, *, is_of_one_service: bool = False) -> None:
-        self.size = size
+    def __post_init__(self) -> None:
         self.used = 0
-        self._is_of_one_service = is_of_one_service
         self._held: dict[Hashable, tuple[str, int]] = {}  # service and amount, by holder
         self._used_by = dict[str, int]()  # by service
         self._queues: dict[tuple[Priority, str], dict[_Waiter, None]] = {}  # the oldest first; none is empty
@@ -78,7 +77,7 @@ class SharedLimit:
         needed = self._used_by.get(claim.service, 0) // _TIMES_FREE[claim.priority]
         if claim.priority is not Priority.LIVE:
             needed = max(needed, self.size // _LIVE_ONLY_PART)
-        elif self._is_of_one_service:
+        elif self.is_of_one_service:
             needed = 0
         return self.size - self.used - amount >= needed
 

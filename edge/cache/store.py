@@ -27,15 +27,10 @@ class _Entry[Value](msgspec.Struct, eq=False, gc=False):
 
 
 class Store[Value]:
-    """Values by key, limited by bytes and by number.
-
-    Args:
-        bytes_max: limit for the sum of sizes.
-        objects_max: limit for the number of values.
-    """
+    """Values by key, limited by the sum of their sizes and by their number."""
 
     def __init__(self, bytes_max: int, objects_max: int) -> None:
-        self._bytes_max = bytes_max
+        self.bytes_max = bytes_max
         self._objects_max = objects_max
         self._small: OrderedDict[str, _Entry[Value]] = OrderedDict()
         self._main: OrderedDict[str, _Entry[Value]] = OrderedDict()
@@ -52,11 +47,6 @@ class Store[Value]:
     def size_bytes(self) -> int:
         """Sum of the sizes."""
         return self._small_bytes + self._main_bytes
-
-    @property
-    def bytes_max(self) -> int:
-        """The current limit for the sum of sizes."""
-        return self._bytes_max
 
     def get(self, key: str) -> Value | None:
         """The value of `key`."""
@@ -85,7 +75,7 @@ class Store[Value]:
 
     def put(self, key: str, value: Value, size: int) -> bool:
         """Store a value of `size` bytes. If it is larger than the whole store, return False and remove the old one."""
-        if size > self._bytes_max:
+        if size > self.bytes_max:
             self.drop(key)
             return False
         was_main = key in self._main
@@ -105,7 +95,7 @@ class Store[Value]:
 
     def restore(self, key: str, value: Value, size: int) -> bool:
         """As `put`, but directly into the main queue, for values that an earlier process had stored."""
-        if size > self._bytes_max:
+        if size > self.bytes_max:
             self.drop(key)
             return False
         self.drop(key)
@@ -124,7 +114,7 @@ class Store[Value]:
 
     def limit(self, bytes_max: int) -> None:
         """Change the limit for the sum of sizes."""
-        self._bytes_max = bytes_max
+        self.bytes_max = bytes_max
         self._evict_for(0, objects=0)
 
     def __len__(self) -> int:
@@ -146,9 +136,9 @@ class Store[Value]:
     def _evict_for(self, size: int, objects: int = 1) -> None:
         """Evict until there is space for so many more bytes and objects."""
         self._spares_left = _SPARED_MAX
-        while self.size_bytes + size > self._bytes_max or len(self) + objects > self._objects_max:
+        while self.size_bytes + size > self.bytes_max or len(self) + objects > self._objects_max:
             small_is_full = (
-                self._small_bytes > _SMALL_SHARE * self._bytes_max
+                self._small_bytes > _SMALL_SHARE * self.bytes_max
                 or len(self._small) > _SMALL_SHARE * self._objects_max
             )
             if self._small and (small_is_full or not self._main):

@@ -7,7 +7,7 @@ read from disk. Uses in memory count for the disk as well; otherwise popular res
 import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from edge.cache.counters import CacheCounters
 from edge.cache.disk.body import FileBody
@@ -34,6 +34,11 @@ class Tier(NamedTuple):
     bytes_max: int
     objects: int
     evictions: int
+
+    @classmethod
+    def of(cls, name: str, store: IndexedStore[Any]) -> Tier:
+        """That of a store."""
+        return cls(name, store.size_bytes, store.bytes_max, len(store), store.evictions)
 
 
 class _Memory(IndexedStore[StoredResponse]):
@@ -84,12 +89,8 @@ class TieredStore:
     @property
     def tiers(self) -> list[Tier]:
         """The sizes of memory and disk."""
-        memory = self.memory
-        disk = self.disk
-        tiers = [Tier("memory", memory.size_bytes, memory.bytes_max, len(memory), memory.evictions)]
-        if disk:
-            tiers.append(Tier("disk", disk.size_bytes, disk.bytes_max, disk.objects, disk.evictions))
-        return tiers
+        memory = Tier.of("memory", self.memory)
+        return [memory, Tier.of("disk", self.disk.index)] if self.disk else [memory]
 
     async def start(self) -> None:
         """Open the disk, if one is configured.
@@ -140,16 +141,7 @@ class TieredStore:
             self.disk.drop(key)
 
     def purge(self, purge: Purge, now: float, ident: str = "") -> dict[str, float | None]:
-        """Remove the responses that `purge` matches, or make them stale if it is soft. This takes effect immediately.
-
-        Args:
-            purge: what to purge.
-            now: the cache's clock.
-            ident: id of the event that ordered it. An event that an earlier process applied to this disk is skipped.
-
-        Returns:
-            The keys of the matching responses, as for `IndexedStore.purge`.
-        """
+        """`IndexedStore.purge` in both tiers. An event (`ident`) that an earlier process has applied is skipped."""
         now -= _LONG_AGO_S if purge.strict else 0.0
         if self.disk is None:
             matched = self.memory.purge(purge, now)

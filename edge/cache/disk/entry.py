@@ -38,10 +38,7 @@ class Entry(Struct, eq=False, gc=False):
 class EntryIndex(IndexedStore[Entry]):
     """The responses on disk. Eviction works as in memory.
 
-    Args:
-        settings: limits.
-        on_left: called for every entry that is removed, to remove its file.
-        on_stale: called for every entry that a soft purge makes stale, to mark its file.
+    `on_left` removes the file of an entry, and `on_stale` marks it after a soft purge.
     """
 
     def __init__(

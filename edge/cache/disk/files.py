@@ -52,12 +52,7 @@ class ObjectHeader(NamedTuple):
 
 
 class Files:
-    """The files of one tier, by serial number.
-
-    Args:
-        root: folder of the tier.
-        streams: threads that read the bodies that stay on disk.
-    """
+    """The files of one tier, by serial number. `streams` are the threads that read the bodies that stay on disk."""
 
     def __init__(self, root: Path, streams: Workers) -> None:
         self._streams = streams
@@ -109,9 +104,9 @@ class Files:
         fd = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
         try:
             try:
-                _write(fd, build_header(meta, len(body), body_digest) + meta)
+                write_all(fd, build_header(meta, len(body), body_digest) + meta)
                 for piece in _pieces(body) if isinstance(body, FileBody) else (body,):
-                    _write(fd, piece)
+                    write_all(fd, piece)
             finally:
                 os.close(fd)
             _rename(temporary, self.path(serial))
@@ -158,12 +153,7 @@ class Files:
             os.close(fd)
 
     def load(self, serial: int, stream_from: int, verify: bool) -> tuple[ObjectHeader, bytes | FileBody]:
-        """Read a file.
-
-        Args:
-            serial: its number.
-            stream_from: bodies of at least so many bytes stay on disk.
-            verify: whether to read such a body once, to check its digest.
+        """Read a file. A body of `stream_from` bytes or more stays on disk; with `verify`, its digest is checked.
 
         Raises:
             DamagedError: the file is damaged.
@@ -240,7 +230,8 @@ def _read(fd: int, size: int, first: int) -> bytes:
     return content
 
 
-def _write(fd: int, content: bytes) -> None:
+def write_all(fd: int, content: bytes) -> None:
+    """Write to a file, also if the system takes only a part at a time."""
     left = memoryview(content)
     while left:
         left = left[os.write(fd, left) :]

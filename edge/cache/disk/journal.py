@@ -19,6 +19,7 @@ from typing import NamedTuple
 
 import msgspec
 
+from edge.cache.disk.files import write_all
 from edge.cache.disk.layout import DamagedError
 from edge.cache.purge import Name, PurgeNames, What
 
@@ -80,11 +81,7 @@ def read_journal(path: Path) -> Contents | None:
 
 
 class Journal:
-    """Writes the journal. Only one process does.
-
-    Args:
-        path: of the file.
-    """
+    """Writes the journal. Only one process does."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -163,12 +160,9 @@ class PurgeTable:
         self._names.add(name)
 
     def stale_from(self, key: str, tags: Iterable[str], purges: int) -> float:
-        """Since when a response is stale, wall clock; `REMOVED` or `UNTOUCHED`.
+        """Since when a response is stale (wall clock), by the purges with a number above `purges`.
 
-        Args:
-            key: of the response.
-            tags: of the response.
-            purges: the number of the latest purge when it was stored.
+        It is `REMOVED` after a hard purge, and `UNTOUCHED` if none matches.
         """
         stale_from = UNTOUCHED
         for name in self._names.matching(key, tags):
@@ -191,9 +185,7 @@ def _check_line(line: bytes) -> bytes | None:
 
 
 def _append(fd: int, lines: bytes) -> None:
-    left = memoryview(lines)
-    while left:
-        left = left[os.write(fd, left) :]
+    write_all(fd, lines)
     os.fdatasync(fd)
 
 

@@ -36,13 +36,9 @@ class OpenedFolder:
 
 
 def open_folder(root: Path, files: Files, wall: float, away_max_s: float) -> OpenedFolder | None:
-    """Open the folder; None if the disk is too full for a journal.
+    """Open or create the folder; None if the disk is too full for a journal.
 
-    Args:
-        root: the folder, which is created if necessary.
-        files: the files in it.
-        wall: wall clock.
-        away_max_s: if no process has used the folder for so long, its contents are dropped.
+    If no process has used it for `away_max_s`, its contents are dropped.
 
     Raises:
         ConfigError: the folder cannot be used, or another process uses it.

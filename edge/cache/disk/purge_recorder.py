@@ -5,8 +5,8 @@ If the journal cannot be written, a purge survives once all matching files are r
 
 import asyncio
 import logging
+import os
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
 
 from edge.cache.disk.journal import Contents, Journal, Record
 from edge.cache.disk.workers import BusyError, Workers
@@ -22,35 +22,23 @@ _JOBS_MAX = 4  # appending, and sometimes `touch`
 _STARTS_SHIFT = 32
 
 Callback = Callable[[], None]
-
-
-@dataclass(frozen=True, slots=True)
-class DiskSync:
-    """How to make sure that purges are applied to all files."""
-
-    # Waits until all purges so far are applied; False if that fails or takes too long
-    flush: Callable[[], Awaitable[bool]]
-    sync: Callable[[], None]  # makes that survive a power failure. This blocks.
+Flush = Callable[[], Awaitable[bool]]
 
 
 class PurgeRecorder:
-    """Records the purges of this process.
+    """Records the purges of this process in a journal that is open for appending, and had the contents `before`.
 
-    Args:
-        journal: open for appending.
-        before: its contents.
-        disk_sync: makes sure that purges are applied to all files.
-        on_error: called for every error.
+    `flush` waits until all purges so far are applied to the files; it returns False if that fails or takes too long.
     """
 
     def __init__(
-        self, journal: Journal, before: Contents, disk_sync: DiskSync, on_error: Callable[[OSError], None]
+        self, journal: Journal, before: Contents, flush: Flush, on_error: Callable[[OSError], None]
     ) -> None:
         self._journal = journal
         self._starts = before.starts
         self._records = before.records
         self._applied_before = frozenset(record.ident for record in before.records if record.ident)
-        self._disk_sync = disk_sync
+        self._flush = flush
         self._on_error = on_error
         self._thread = Workers("edge-disk-record", 1, _JOBS_MAX)
         self._waiting: list[Record] = []
@@ -137,7 +125,7 @@ class PurgeRecorder:
                     "purges cannot be recorded on disk (%s); they are confirmed once all purged files are removed",
                     error.strerror,
                 )
-                if not await self._disk_sync.flush():
+                if not await self._flush():
                     await asyncio.sleep(RETRY_S)
                     continue
             else:
@@ -160,8 +148,8 @@ class PurgeRecorder:
         older = self._records[: -RECORDS_MAX // 2]
         kept = self._records[-RECORDS_MAX // 2 :]
         try:
-            if await self._disk_sync.flush():
-                await self._thread.run(self._disk_sync.sync)
+            if await self._flush():
+                await self._thread.run(os.sync)  # so that the applied purges survive a power failure
             elif len(self._records) >= 2 * RECORDS_MAX:
                 kept = [_purge_of_everything(older[-1].number, older[-1].at), *kept]
             else:

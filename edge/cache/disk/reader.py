@@ -139,12 +139,9 @@ class Reader:
 async def scan(
     files: Files, serials: list[int], on_header: Callable[[int, ObjectHeader | None], None]
 ) -> None:
-    """Read the headers of all files, in order.
+    """Read the headers of the files that earlier processes stored, in order, while the cache is already serving.
 
-    Args:
-        files: of the tier.
-        serials: numbers of the files, the oldest first.
-        on_header: called with each number and header; None if the file is damaged or cannot be read.
+    `on_header` gets the number and the header of each; None if the file is damaged or cannot be read.
     """
     workers = Workers("edge-disk-scan", THREADS, 2 * THREADS)
     try:

@@ -26,7 +26,7 @@ from edge.cache.disk.files import Files, ObjectHeader
 from edge.cache.disk.journal import REMOVED, PurgeTable, Record
 from edge.cache.disk.layout import encode_meta, size_on_disk
 from edge.cache.disk.open import OpenedFolder, open_folder
-from edge.cache.disk.purge_recorder import DiskSync, PurgeRecorder
+from edge.cache.disk.purge_recorder import PurgeRecorder
 from edge.cache.disk.reader import DiskContext, Reader, scan
 from edge.cache.disk.workers import BusyError, Workers
 from edge.cache.disk.writer import Job, Writer, failure_reason
@@ -49,10 +49,6 @@ _LIMIT_MIN = 1 / 16  # of the configured limit
 async def open_tier(context: DiskContext, wall: Callable[[], float]) -> DiskTier | None:
     """Open and start the configured disk tier; None if the disk is too full for it.
 
-    Args:
-        context: settings, counters and the like.
-        wall: wall clock.
-
     Raises:
         ConfigError: the folder cannot be used, or another process uses it.
     """
@@ -71,15 +67,7 @@ async def open_tier(context: DiskContext, wall: Callable[[], float]) -> DiskTier
 
 
 class DiskTier:
-    """The stored responses in one folder.
-
-    Args:
-        files: in the folder.
-        streams: threads that read the bodies that stay on disk.
-        folder: the opened folder.
-        clocks: converts times.
-        context: settings, counters and the like.
-    """
+    """The stored responses in one folder. `streams` are the threads that read the bodies that stay on disk."""
 
     def __init__(
         self, files: Files, streams: Workers, folder: OpenedFolder, clocks: Clocks, context: DiskContext
@@ -91,11 +79,13 @@ class DiskTier:
         self._clocks = clocks
         self._counters = context.counters
         self._health = context.health
-        self._index = EntryIndex(settings, self._on_left, self._on_stale)
+        # It includes responses that are not written yet. Its limit is lower than configured after the disk was full.
+        self.index = EntryIndex(settings, self._on_left, self._on_stale)
         self._writer = Writer(files, settings.disk_backlog_bytes, self._health.failed)
-        self._reader = Reader(files, self._index, clocks, context)
-        disk_sync = DiskSync(self._flush_purges, os.sync)
-        self.recorder = PurgeRecorder(folder.journal, folder.contents, disk_sync, self._health.failed)
+        self._reader = Reader(files, self.index, clocks, context)
+        self.recorder = PurgeRecorder(
+            folder.journal, folder.contents, self._flush_purges, self._health.failed
+        )
         self._serial = folder.serial
         self.had_files = bool(folder.serials)  # at the start
         self._purges: PurgeTable | None = PurgeTable(folder.contents.records)  # only until the scan ends
@@ -103,32 +93,12 @@ class DiskTier:
         self._scanned = asyncio.Event()
         self._counters.disk_junk += folder.junk
         self.load = self._reader.load
-        self.sweep = self._index.sweep
-        self.touch = self._index.touch
-
-    @property
-    def size_bytes(self) -> int:
-        """The space that the files take, including those that are not written yet."""
-        return self._index.size_bytes
-
-    @property
-    def bytes_max(self) -> int:
-        """The current limit for `size_bytes`. It is lower than configured after the disk was full."""
-        return self._index.bytes_max
-
-    @property
-    def evictions(self) -> int:
-        """Number of evicted responses since the start."""
-        return self._index.evictions
-
-    @property
-    def objects(self) -> int:
-        """Number of responses, including those that are not written yet."""
-        return len(self._index)
+        self.sweep = self.index.sweep
+        self.touch = self.index.touch
 
     def holds(self, key: str) -> bool:
         """Whether there is a response for `key`, fresh or stale."""
-        return self._index.peek(key) is not None
+        return self.index.peek(key) is not None
 
     async def start(self) -> None:
         """Start background tasks, and wait a short time for the scan of existing files."""
@@ -167,7 +137,7 @@ class DiskTier:
             reason = "unwritable"
             meta = b""
         entry = Entry(self._serial + 1, response.tags, len(response.body), pending=response)
-        if not reason and not self._index.put(
+        if not reason and not self.index.put(
             response.key, entry, size_on_disk(len(meta), len(response.body))
         ):
             reason = "too_large"
@@ -182,7 +152,7 @@ class DiskTier:
 
     def drop(self, key: str) -> None:
         """Remove the response for `key`, also if the scan has not reached it yet."""
-        self._index.drop(key)
+        self.index.drop(key)
         if self._purges:
             number = self.recorder.last_number  # greater than those in the files of earlier processes
             self._purges.add(Record(number, "url", path_of(key), soft=False, at=0.0, ident=""))
@@ -192,7 +162,7 @@ class DiskTier:
         record = self.recorder.add(purge, self._clocks.to_wall(now), ident)
         if self._purges:
             self._purges.add(record)
-        return self._index.purge(purge, now)
+        return self.index.purge(purge, now)
 
     def _reason_to_skip(self, response: StoredResponse) -> str:
         """Why a response is stored in memory only; "" if it is written."""
@@ -207,21 +177,21 @@ class DiskTier:
         if error is None:
             self._counters.disk_written += 1
             self._counters.disk_written_bytes += entry.body_bytes
-            if (limit := self._index.bytes_max) < self._settings.disk_max_bytes:
+            if (limit := self.index.bytes_max) < self._settings.disk_max_bytes:
                 raised = limit + int(_LIMIT_GROWTH * entry.body_bytes)
-                self._index.limit(min(self._settings.disk_max_bytes, raised))
+                self.index.limit(min(self._settings.disk_max_bytes, raised))
             return
-        if self._index.peek(key) is entry:
-            self._index.drop(key)
+        if self.index.peek(key) is entry:
+            self.index.drop(key)
         if self._health.write_failed(error) and failure_reason(error) == "full":
             # Queued responses are newer than written ones. Let their writes fail before older files are evicted.
             self._writer.add(Job(0, done=self._lower_limit))
 
     def _lower_limit(self, _: OSError | None) -> None:
         """Use a little less space than what did fit on the disk."""
-        limit = int(_FULL_LIMIT * (self._index.size_bytes - self._writer.waiting_bytes))
+        limit = int(_FULL_LIMIT * (self.index.size_bytes - self._writer.waiting_bytes))
         limit_min = int(_LIMIT_MIN * self._settings.disk_max_bytes)
-        self._index.limit(min(self._index.bytes_max, max(limit, limit_min)))
+        self.index.limit(min(self.index.bytes_max, max(limit, limit_min)))
 
     def _on_left(self, key: str, entry: Entry) -> None:
         self._reader.forget(key)
@@ -274,7 +244,9 @@ class DiskTier:
         self._purges = None
         serials.clear()
         self._scanned.set()
-        log.info("%s has %d objects, %d bytes", self._settings.disk_path, len(self._index), self.size_bytes)
+        log.info(
+            "%s has %d objects, %d bytes", self._settings.disk_path, len(self.index), self.index.size_bytes
+        )
 
     def _restore(self, serial: int, header: ObjectHeader | None) -> None:
         """Add a file to the index, unless it is damaged, purged or replaced by a newer one."""
@@ -285,13 +257,13 @@ class DiskTier:
         assert self._purges is not None
         meta = header.meta
         stale_from = self._purges.stale_from(meta.key, meta.tags, meta.purges)
-        newer = self._index.peek(meta.key)
+        newer = self.index.peek(meta.key)
         if stale_from == REMOVED or (newer and newer.serial > serial):
             self._writer.remove(serial)
             return
         entry_stale_from = self._clocks.to_cache(min(stale_from, header.stale_from))
         entry = Entry(serial, meta.tags, header.body_bytes, entry_stale_from)
-        if not self._index.restore(meta.key, entry, header.size_bytes):
+        if not self.index.restore(meta.key, entry, header.size_bytes):
             self._writer.remove(serial)
             return
         if stale_from < header.stale_from:

@@ -12,24 +12,13 @@ class BusyError(Exception):
 
 
 class Workers:
-    """Threads for one purpose.
-
-    Args:
-        name: of the threads.
-        threads: how many.
-        waiting_max: limit for queued and running jobs.
-    """
+    """Threads for one purpose. At most `waiting_max` jobs are queued or running."""
 
     def __init__(self, name: str, threads: int, waiting_max: int) -> None:
         self._pool = ThreadPoolExecutor(threads, name)
         self._waiting_max = waiting_max
-        self._waiting = 0
+        self.waiting = 0  # queued and running jobs, including those whose caller was cancelled
         self._lock = threading.Lock()
-
-    @property
-    def waiting(self) -> int:
-        """Number of queued and running jobs, including those whose caller was cancelled."""
-        return self._waiting
 
     async def run[**Arguments, Result](
         self, job: Callable[Arguments, Result], *args: Arguments.args, **kwargs: Arguments.kwargs
@@ -39,10 +28,10 @@ class Workers:
         Raises:
             BusyError: too many jobs are queued, or the threads are closed.
         """
-        if self._waiting >= self._waiting_max:
+        if self.waiting >= self._waiting_max:
             raise BusyError
         with self._lock:
-            self._waiting += 1
+            self.waiting += 1
         try:
             future = self._pool.submit(job, *args, **kwargs)
         except RuntimeError:
@@ -57,4 +46,4 @@ class Workers:
 
     def _on_end(self, _: Future[Any] | None) -> None:
         with self._lock:  # this may run in any thread
-            self._waiting -= 1
+            self.waiting -= 1

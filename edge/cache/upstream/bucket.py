@@ -74,13 +74,7 @@ def missing_object() -> UpstreamResponse:
 
 
 class Bucket:
-    """One origin that is a bucket.
-
-    Args:
-        server: with the name of the bucket.
-        host: what it is asked for; empty: the host of its URL.
-        keys: sign the requests.
-    """
+    """One origin that is a bucket. Requests name `host`, or the host of its URL if that is empty."""
 
     def __init__(self, server: OriginServer, host: str, keys: BucketKeys) -> None:
         self._server = server

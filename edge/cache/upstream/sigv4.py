@@ -14,15 +14,9 @@ _ALGORITHM = "AWS4-HMAC-SHA256"
 def sign(
     path: str, fields: Mapping[str, str], keys: S3Keys, wall_s: float, *, region: str, service: str = "s3"
 ) -> dict[str, str]:
-    """Return `fields` with those that authenticate the request.
+    """Return `fields`, which must include Host, with those that authenticate the request at the Unix time `wall_s`.
 
-    Args:
-        path: as it is sent, with all but unreserved characters and slashes percent-encoded.
-        fields: the header fields to sign, which must include Host.
-        keys: sign the request.
-        wall_s: seconds since 1970.
-        region: of the server.
-        service: AWS's name for the kind of server.
+    `path` is as it is sent, with all but unreserved characters and slashes percent-encoded.
     """
     timestamp = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime(wall_s))
     signed = {**fields, "X-Amz-Date": timestamp}

@@ -289,10 +289,8 @@ class Sources:
     ) -> tuple[str, UpstreamResponse] | None:
         """The first source with a response; None if the next is to be asked, as the latest has failed or is slow.
 
-        Args:
-            attempts: all requests so far.
-            patience_s: how long the latest source may take if the budget allows to ask another one.
-            last: there is no other source, so wait for all requests, but not for nodes that only wait for this fill.
+        It is slow after `patience_s`, if the budget allows to ask another one. With `last`, there is no other source.
+        Then this waits for all requests, but not for nodes that only wait for this fill.
         """
         timeout_s = None if patience_s == math.inf else patience_s
         while running := [attempt for attempt in attempts if attempt.running]:

@@ -132,13 +132,7 @@ class OriginState(CircuitBreaker):
 
 
 class OriginPool:
-    """All origins of one node.
-
-    Args:
-        servers: at least one.
-        config: when an origin counts as failing, and for how long it is paused.
-        rng: for the jitter of pauses.
-    """
+    """The origins of a service, at least one. `config` says when one counts as failing, and how long it is paused."""
 
     def __init__(self, servers: Sequence[OriginServer], config: OriginConfig, rng: random.Random) -> None:
         self._config = config
@@ -157,13 +151,9 @@ class OriginPool:
     def choose(
         self, path: str, now: float, tried: Sequence[OriginState] = (), wanted: str = ""
     ) -> OriginState:
-        """Choose the origin for a request.
+        """Choose the origin for a request. The one named `wanted` comes first, if it is usable.
 
-        Args:
-            path: path of the object.
-            now: seconds, monotonic.
-            tried: origins that failed in this fill, in order; used again only if no other is usable.
-            wanted: name of the origin that comes before all others, if it is usable.
+        `tried` has those that have failed in this fill, in order. They are used again only if no other is usable.
         """
         if len(self.states) == 1:
             return self.states[0]

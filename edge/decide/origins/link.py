@@ -103,11 +103,7 @@ class LinkVerdict(NamedTuple):
 
 
 class OriginLink:
-    """The way from one node to the origins of one service.
-
-    Args:
-        dwell_s: the shortest time between attempts to do without a remedy.
-    """
+    """The way from one node to the origins of one service. It keeps each remedy for at least `dwell_s`."""
 
     def __init__(self, dwell_s: float) -> None:
         self.prefers_detour = False

@@ -44,15 +44,11 @@ class _Share(NamedTuple):
 
 
 class Outages:
-    """The outages that one node sees. Times are monotonic seconds.
-
-    Args:
-        config: from which share of failed fills a stream has an outage, and how long that outlasts the failures.
-    """
+    """The outages that one node sees. Times are monotonic seconds."""
 
     def __init__(self, config: MonsoonConfig) -> None:
-        self._share_min = config.origin_failures
-        self._hold_s = _HOLD_DWELLS * config.dwell_s
+        self._share_min = config.origin_failures  # of failed fills, from which a stream has an outage
+        self._hold_s = _HOLD_DWELLS * config.dwell_s  # for which an outage outlasts the failures
         self._latest = FillCounts(Counter(), Counter())
         self._total = FillCounts(Counter(), Counter())
         self._window: deque[tuple[float, FillCounts]] = deque()

@@ -64,14 +64,8 @@ def fill_sources(
 ) -> Iterator[FillSource]:
     """Yield the sources to try for an object, in order. The origin is always one of them.
 
+    The request has passed the nodes in `hops`, so they are not asked. `shield_zone`, if set, fetches for all zones.
     This is a generator because most fills need one source only, and ranking all nodes is expensive.
-
-    Args:
-        view: the cluster.
-        path: path of the object.
-        hops: names of the nodes that the request has passed; they are not asked.
-        order: whom to ask before the origin.
-        shield_zone: the zone that fetches for all others; empty: none.
     """
     me = view.node(view.self_name)
     zone = me.member.zone if me else ""
@@ -113,11 +107,9 @@ def fill_sources(
 
 
 def without_failing(view: ClusterView, failing: Collection[str]) -> ClusterView:
-    """The view for `fill_sources` without failing sources, as if these nodes were quarantined.
+    """The view for `fill_sources`, as if the nodes in `failing` were quarantined.
 
-    Args:
-        view: the cluster.
-        failing: names of nodes; "" stands for the origin, which this node then asks only after the others.
+    The name "" stands for the origin, which this node then asks only after the others.
     """
     if not failing:
         return view

@@ -46,13 +46,7 @@ class Trend:
 
 
 def popular_segments(view: ClusterView, now: float, prefer: Sequence[str] = ()) -> tuple[Trend, ...]:
-    """The most requested segments, highest score first; at most `TRENDS_MAX`.
-
-    Args:
-        view: the cluster.
-        now: monotonic seconds, as the times in the view.
-        prefer: glob patterns of paths that count twice, e.g. of an audio language.
-    """
+    """The most requested segments, highest score first. Paths that match a glob in `prefer` count twice."""
     return _trends(list(_rows(view, now, lambda top: top.value)), prefer)
 
 

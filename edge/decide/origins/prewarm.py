@@ -60,13 +60,12 @@ class ReadyStreams:
 
     A stream is expected while it rises elsewhere, while sessions of it begin in this zone, and while they begin at a
     node that is nearly full. An audience that stays elsewhere is no reason.
-
-    Args:
-        rate_min: the lowest score of a segment to fetch.
     """
 
     def __init__(self, rate_min: float) -> None:
-        self._score_min = rate_min * _START_RATE_FACTOR
+        self._score_min = (
+            rate_min * _START_RATE_FACTOR
+        )  # `rate_min` is the lowest score of a segment to fetch
         self._rises = dict[str, _Rise]()
 
     def update(self, streams: Sequence[Trend], view: ClusterView, now: float) -> list[str]:

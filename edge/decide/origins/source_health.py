@@ -125,14 +125,7 @@ class SourceHealth:
             breaker.on_request(now)
 
     def on_answer(self, source: str, took_s: float, worse: Iterable[str], now: float) -> None:
-        """A source answered.
-
-        Args:
-            source: the origin or a node.
-            took_s: time until the answer.
-            worse: sources that were asked before, and failed or have not answered yet.
-            now: seconds, monotonic.
-        """
+        """Record an answer. The sources in `worse` were asked earlier, and have failed or not answered yet."""
         self._hedges.add(self.hedged_share)
         self._breakers.pop(source, None)
         self._delay.add(took_s)

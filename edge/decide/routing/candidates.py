@@ -58,11 +58,7 @@ class Choice(NamedTuple):
 class Candidates:
     """Nodes with their loads: either those that serve normally, or those at the last degradation level.
 
-    Args:
-        layout: the tiers.
-        nodes: in the order of the layout; None for a node that is not a candidate.
-        pending: by node, viewers who are on their way there.
-        policy: how to spread viewers.
+    `nodes` is in the order of the layout, with None for each that is no candidate. For `pending`, see `set_pending`.
     """
 
     def __init__(

@@ -184,12 +184,7 @@ class SteeringTable:
         return self.has_zone(zone) and not (zone in self._zones and self._zones[zone].nodes)
 
     def steer(self, shard: Shard, previous: SteeringAnswer | None = None) -> SteeringAnswer | None:
-        """Return the order of nodes for a shard, or None if no live node has capacity for viewers.
-
-        Args:
-            shard: its number is below the policy's `shards`.
-            previous: the last answer for this shard, for hysteresis.
-        """
+        """The order of nodes for a shard; None if no live node has capacity. `previous` gives it hysteresis."""
         skipped_before = previous.skipped if previous else _NONE_SKIPPED
         count = self._policy.pathways
         skipped = _Skipped()

@@ -65,17 +65,7 @@ class ManifestId(NamedTuple):
 
 
 class SteeringApi:
-    """Tells players which nodes to use.
-
-    Args:
-        view: the current state of the cluster.
-        config: the settings of steering.
-        locator: finds the zones of viewers.
-        shards: have the order of nodes.
-        rng: assigns shards to viewers without a session id.
-        cdns: other CDNs, which players use when the nodes fail.
-        reroutes: the current ones.
-    """
+    """Tells players which nodes to use."""
 
     def __init__(
         self,
@@ -91,14 +81,14 @@ class SteeringApi:
         self.enabled = config.enabled
         self.manifests = dict.fromkeys(FORMATS, 0)  # sent by this process
         self.refused = dict.fromkeys(_REFUSALS, 0)
-        self.shards = shards
+        self.shards = shards  # have the order of nodes
         self.reports = RerouteReports()
-        self._cdns = cdns
+        self._cdns = cdns  # which players use when the nodes fail
         self._reroutes = reroutes
         self._view = view
         self._server = config.server
         self._locator = locator
-        self._rng = rng
+        self._rng = rng  # assigns shards to viewers without a session id
 
     def answer(self, request: Request) -> Response:
         """The response to a request for a path below `STEERING_PREFIX`."""

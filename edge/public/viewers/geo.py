@@ -24,14 +24,10 @@ _NAME = re.compile(r"[^\x00-\x1f\x7f\ud800-\udfff]{1,63}")  # surrogates stand f
 
 
 class PlacesFile:
-    """The table of networks and their places, read again when its file changes.
-
-    Args:
-        name: path of the file; empty: the table has no entries.
-        must_exist: False: the table stays empty while the file cannot be used.
+    """The table of networks and their places, read again when its file changes. Without a `name`, it is empty.
 
     Raises:
-        ConfigError: the file cannot be used.
+        ConfigError: the file cannot be used. Without `must_exist`, the table stays empty instead until it can.
     """
 
     def __init__(self, name: str, *, must_exist: bool = True) -> None:
@@ -67,14 +63,10 @@ class PlacesFile:
 
 
 class Locator:
-    """Finds the place and the country of a viewer.
-
-    Args:
-        config: the headers of trusted proxies, the table of networks, and the databases.
-        must_exist: see `PlacesFile`.
+    """Finds the place and the country of a viewer, from headers of trusted proxies, a table, and databases.
 
     Raises:
-        ConfigError: a file cannot be used.
+        ConfigError: a file cannot be used. Without `must_exist`, it is left out instead until it changes.
     """
 
     def __init__(self, config: RoutingConfig, *, must_exist: bool = True) -> None:
@@ -119,13 +111,9 @@ class Locator:
         return any(self._place_headers) or bool(self.places.table.places) or self.databases.has_places
 
     def place(self, request: Request, given: Place = UNKNOWN_PLACE) -> Place:
-        """The place of the viewer who sent a request.
+        """The place of the viewer who sent a request. `given` is what the request itself says, the first source.
 
         Zone and region come from the first source that knows one of them; the ISP from the first that knows it.
-
-        Args:
-            request: the viewer's.
-            given: what the request itself says, which is the first source.
         """
         place = given
         if place.zone and place.isp:

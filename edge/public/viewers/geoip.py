@@ -92,13 +92,8 @@ class Database:
 class Databases:
     """Several databases, each read again when its file changes. Of each fact, the first that has it counts.
 
-    Args:
-        names: paths of the files.
-        files: watches them.
-        must_exist: False: a file that cannot be used is left out until it changes.
-
     Raises:
-        ConfigError: a file cannot be used.
+        ConfigError: a file cannot be used. Without `must_exist`, it is left out instead until it changes.
     """
 
     def __init__(self, names: Sequence[str], files: FileWatcher, *, must_exist: bool = True) -> None:

@@ -50,13 +50,7 @@ class _Entry(msgspec.Struct, kw_only=True, gc=False):
 
 
 class RequestLog:
-    """Writes the lines.
-
-    Args:
-        config: says where, which, and with how much of each address.
-        locator: finds countries.
-        counts: see `LogFile`.
-    """
+    """Writes the lines, as section `log` of the settings says. For `counts`, see `LogFile`."""
 
     def __init__(self, config: Config, locator: Locator, counts: dict[str, int]) -> None:
         self.file = LogFile(

@@ -17,12 +17,7 @@ _REMEMBERED_PATHS = 4096
 
 
 class PlaceGuard:
-    """Checks the addresses of viewers.
-
-    Args:
-        locator: finds their countries.
-        paths: which paths are restricted, and by which service.
-    """
+    """Checks the address of a viewer against the lists of the service that restricts the requested path."""
 
     def __init__(self, locator: Locator, paths: RestrictedPaths) -> None:
         self._locator = locator

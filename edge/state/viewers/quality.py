@@ -122,8 +122,7 @@ class PlaceMeter:
 class QualityMeter:
     """Averages of all places whose viewers use this node.
 
-    Args:
-        sessions_min: places with fewer sessions are not reported, because that could reveal a single viewer's data.
+    A place with fewer than `sessions_min` sessions is not reported, because that could reveal a single viewer's data.
     """
 
     def __init__(self, sessions_min: int) -> None:
