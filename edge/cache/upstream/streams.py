@@ -203,7 +203,11 @@ class Streams:
         return watch.served.timeline is not None and watch.is_evidence(watch.served.origin)
 
     def claim_restart(self, key: CacheKey, *, is_moved: bool) -> bool:
-        """Whether to act on other numbers in a playlist. With a query: once, and if nobody watches it without one."""
+        """Whether to act on other numbers in a playlist.
+
+        With a query, it may be the session of one viewer. Then this happens once for all sessions, and only if the
+        stream has moved or nobody watches the playlist without a query.
+        """
         if without_directives(key.target) == key.path:
             return True
         plain = self._watches.get(key.path)
@@ -281,11 +285,13 @@ class Streams:
         before = self.move_of(stream)
         is_own = before is not None and self.moved[stream].is_own
         move = watch.decide(origins, before, now, self.wall(), is_own=is_own)
-        if move and move.to != (before.to if before else ""):
+        was_at = before.to if before else ""  # empty: at its usual origin
+        if move and move.to != was_at:
             self.decided[move.reason.value if move.to else "returned"] += 1
         elif before and not is_own:  # another node looks after it
             return
         elif before and not move and self.moved[stream].until - now < MOVE_TTL_S / 2:
+            # This node's move is half over. The watch that has made it renews it while the usual origin is unsound.
             is_needed = before.playlist == watch.path and before.to == watch.current != origins[0]
             move = before if is_needed and watch.distrusts(origins[0], now) else None
         if move:
@@ -350,7 +356,10 @@ class Streams:
             self.watch(key).served.on_fill(problem, at)
 
     def _lead(self, table: BoundedDict[str, _Leader], names: Iterable[str], target: str, origin: str) -> None:
-        """Let media come from the origin of a playlist, unless it is the video or audio of another one."""
+        """Let the media with these names come from the origin of a playlist.
+
+        Media stays with the video or audio playlist of another stream, as long as that has listed it in `_LEADS_S`.
+        """
         new = _Leader(target, origin, self.clock())
         path = path_of(target)
         for name in names:

@@ -234,9 +234,8 @@ class PlaylistWatch:
         if live and give_up_in_s > 0 and not any(self._is_aligned(other, seen) for other in live):
             pause_s = min(CHECK_MAX_S, give_up_in_s)  # the stream cannot move sooner
         elif any(other.is_unproven for other in live):
-            pause_s = min(
-                pause_s, self._timeline.segment_s / 8
-            )  # it moves once that backup is seen to advance
+            # The stream moves as soon as that backup is seen to advance, and viewers wait for it.
+            pause_s = min(pause_s, self._timeline.segment_s / 8)
         due_at = now if seen.problem else seen.good_at + self._timeline.late_s
         return max(0.0, due_at - now, self._checked_at + pause_s - now)
 

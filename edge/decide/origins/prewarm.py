@@ -63,9 +63,8 @@ class ReadyStreams:
     """
 
     def __init__(self, rate_min: float) -> None:
-        self._score_min = (
-            rate_min * _START_RATE_FACTOR
-        )  # `rate_min` is the lowest score of a segment to fetch
+        # `rate_min` is the lowest score of a segment to fetch.
+        self._score_min = rate_min * _START_RATE_FACTOR
         self._rises = dict[str, _Rise]()
 
     def update(self, streams: Sequence[Trend], view: ClusterView, now: float) -> list[str]:

@@ -85,9 +85,8 @@ def continues(new: Timeline, old: Timeline, stalled_s: float) -> bool:
     if new.epoch:  # two MPDs that count seconds from the same moment
         return old.end - old.lead_s - new.end <= _LAG_MAX_S
     ahead = (new.end - old.end) / old.step  # segments
-    if (
-        new.ends_at and old.ends_at
-    ):  # an origin that merely lags is as far behind by its dates as by its numbers
+    if new.ends_at and old.ends_at:
+        # An origin that merely lags is as far behind by its dates as by its numbers.
         ahead_by_date = (new.ends_at - old.ends_at) / old.segment_s
         is_near = abs(ahead - ahead_by_date) < _NEAR and -ahead * old.segment_s <= _LAG_MAX_S
     else:

@@ -52,9 +52,8 @@ class RefusedViewers:
         """Note that a viewer was refused. `viewer` is its session, or without one the same as `refusal.client`."""
         sessions = self._sessions.get(refusal) or _Sessions(checksum_of(refusal.client), viewer)
         has_session = viewer != refusal.client  # a player may name its session in only some requests
-        overlaps = (
-            viewer in self._last and viewer != sessions.latest
-        )  # it tries again after a later one began
+        # It tries again after a later session has begun, so both run at the same time.
+        overlaps = viewer in self._last and viewer != sessions.latest
         is_distinct = has_session and (has_played or overlaps or viewer in sessions.distinct)
         self.remove(viewer)
         if len(self._last) >= REFUSED_MAX or self._by_address[refusal.address] >= PER_ADDRESS_MAX:

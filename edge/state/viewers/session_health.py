@@ -125,9 +125,8 @@ class SessionHealth:
         if track is None or not 0 < advance <= _SKIPPED_MAX or late_s > _PAUSE_S:  # a start, seek or pause
             self._begin(segment.buffer, _Track(segment.number, now + usual_s))
             return 0.0
-        if (
-            buffer_s >= (BUFFER_SEGMENTS - 1) * duration_s
-        ):  # the player reports a good buffer, and is believed
+        # A player that reports a good buffer is believed.
+        if buffer_s >= (BUFFER_SEGMENTS - 1) * duration_s:
             late_s = min(late_s, -buffer_s + duration_s)  # the download has taken some of it
         left_s = max(0.0, -late_s)
         left_s += duration_s * (_CREDIT_BELOW if left_s + duration_s < usual_s else _CREDIT_ABOVE)
@@ -158,9 +157,8 @@ class Goodput:
 
     network: str  # see `client_network`
     requested_at: float  # the caller sets it at each request
-    _sent: deque[tuple[float, int]] = field(
-        default_factory=lambda: deque(maxlen=_RESPONSES_MAX)
-    )  # time, bytes
+    # The time and the bytes of each response
+    _sent: deque[tuple[float, int]] = field(default_factory=lambda: deque(maxlen=_RESPONSES_MAX))
     _recent: deque[Segment] = field(default_factory=lambda: deque(maxlen=_RECENT_MAX))
     _began_at: float = 0.0  # of the first live segment
     _returned_at: float = -math.inf  # from another node
