@@ -243,6 +243,8 @@ def _imports(tree):
             yield from (alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom) and node.module:
             yield from (f"{node.module}.{alias.name}" for alias in node.names)
+        elif isinstance(node, ast.Constant) and re.fullmatch(r"edge[\w.]+:\w+", str(node.value)):
+            yield node.value.replace(":", ".")  # for `pkgutil.resolve_name`
 
 
 RULES = (long_function, own_http_client, impure_core, iterates_over_set, left_over)

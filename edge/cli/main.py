@@ -1,6 +1,7 @@
 """The `edge` command: finds subcommands and reports users' mistakes."""
 
 import errno
+import pkgutil
 import signal
 import sys
 
@@ -13,46 +14,48 @@ from edge.net.text import printable
 
 USAGE_ERROR = 2  # exit status for mistakes of the user, as for click's own usage errors
 _SUMMARY_MAX = 60  # characters
-NAMES = (
-    "cdns",
-    "config",
-    "demo",
-    "demo-viewers",
-    "doctor",
-    "event",
-    "events",
-    "failover-config",
-    "init",
-    "keygen",
-    "keys",
-    "loadtest",
-    "log-level",
-    "members",
-    "monitoring",
-    "monsoon",
-    "nginx",
-    "nginx-config",
-    "origin",
-    "origins",
-    "popular",
-    "prewarm",
-    "purge",
-    "quality",
-    "report",
-    "revocations",
-    "revoke",
-    "route",
-    "run",
-    "schedule",
-    "services",
-    "shared-tokens",
-    "sign-url",
-    "signing-keys",
-    "top",
-    "tune-tcp",
-    "view",
-    "wait",
-)
+# Where each command is. Only the one that is asked for is imported, so that nodes start faster and `edge keygen`
+# prints at once.
+COMMANDS = {
+    "cdns": "edge.cli.cdns:cdns",
+    "config": "edge.cli.config:config",
+    "demo": "edge.cli.demo:demo",
+    "demo-viewers": "edge.cli.demo:demo_viewers",
+    "doctor": "edge.cli.doctor:doctor",
+    "event": "edge.cli.events:event",
+    "events": "edge.cli.events:events",
+    "failover-config": "edge.cli.failover:failover_config",
+    "init": "edge.cli.init:init",
+    "keygen": "edge.cli.keygen:keygen",
+    "keys": "edge.cli.keys:keys",
+    "log-level": "edge.cli.log_level:log_level",
+    "members": "edge.cli.cluster:members",
+    "monitoring": "edge.cli.monitoring:monitoring",
+    "monsoon": "edge.cli.monsoon:monsoon",
+    "nginx": "edge.cli.nginx:nginx",
+    "nginx-config": "edge.cli.nginx:nginx_config",
+    "origin": "edge.cli.origin:origin",
+    "origins": "edge.cli.origins:origins",
+    "popular": "edge.cli.prewarm:popular",
+    "prewarm": "edge.cli.prewarm:prewarm",
+    "purge": "edge.cli.purge:purge",
+    "quality": "edge.cli.quality:quality",
+    "report": "edge.cli.report:report",
+    "revocations": "edge.cli.revoke:revocations",
+    "revoke": "edge.cli.revoke:revoke",
+    "route": "edge.cli.route:route",
+    "run": "edge.cli.node:run",
+    "schedule": "edge.cli.schedule:schedule",
+    "services": "edge.cli.services:services",
+    "shared-tokens": "edge.cli.revoke:shared_tokens",
+    "sign-url": "edge.cli.signing:sign_url",
+    "signing-keys": "edge.cli.signing_keys:signing_keys",
+    "top": "edge.cli.top:top",
+    "tune-tcp": "edge.cli.tune_tcp:tune_tcp",
+    "view": "edge.cli.cluster:view",
+    "wait": "edge.cli.wait:wait",
+}
+NAMES = sorted([*COMMANDS, "loadtest"])  # the latter is in an extra, which an installation may lack
 
 
 class Commands(click.Group):
@@ -110,108 +113,11 @@ def main() -> None:
 
 
 def _import_command(name: str) -> click.Command | None:
-    """Import only the module of this command, so that nodes start faster and `edge keygen` prints at once."""
     if name == "loadtest":
-        from loadtest.extra import import_command
+        from loadtest.extra import import_command  # noqa: PLC0415
 
         return import_command("loadtest.load.drive.play_command", "play")
-    return _service_command(name) or _client_command(name) or _viewer_command(name)
-
-
-def _service_command(name: str) -> click.Command | None:
-    """Commands that run a service or create a file for one."""
-    match name:
-        case "run":
-            act_as_init()  # before the imports, which take most of a node's start
-            from edge.cli.node import run as command
-        case "config":
-            from edge.cli.config import config as command
-        case "init":
-            from edge.cli.init import init as command
-        case "failover-config":
-            from edge.cli.failover import failover_config as command
-        case "tune-tcp":
-            from edge.cli.tune_tcp import tune_tcp as command
-        case "origin":
-            from edge.cli.origin import origin as command
-        case "demo":
-            from edge.cli.demo import demo as command
-        case "demo-viewers":
-            from edge.cli.demo import demo_viewers as command
-        case "keygen":
-            from edge.cli.keygen import keygen as command
-        case "monitoring":
-            from edge.cli.monitoring import monitoring as command
-        case "nginx":
-            from edge.cli.nginx import nginx as command
-        case "nginx-config":
-            from edge.cli.nginx import nginx_config as command
-        case _:
-            return None
-    return command
-
-
-def _client_command(name: str) -> click.Command | None:
-    """Commands that send requests to a running node."""
-    match name:
-        case "view":
-            from edge.cli.cluster import view as command
-        case "members":
-            from edge.cli.cluster import members as command
-        case "wait":
-            from edge.cli.wait import wait as command
-        case "keys":
-            from edge.cli.keys import keys as command
-        case "log-level":
-            from edge.cli.log_level import log_level as command
-        case "top":
-            from edge.cli.top import top as command
-        case "origins":
-            from edge.cli.origins import origins as command
-        case "cdns":
-            from edge.cli.cdns import cdns as command
-        case "purge":
-            from edge.cli.purge import purge as command
-        case "event":
-            from edge.cli.events import event as command
-        case "events":
-            from edge.cli.events import events as command
-        case "monsoon":
-            from edge.cli.monsoon import monsoon as command
-        case "prewarm":
-            from edge.cli.prewarm import prewarm as command
-        case "popular":
-            from edge.cli.prewarm import popular as command
-        case "route":
-            from edge.cli.route import route as command
-        case "schedule":
-            from edge.cli.schedule import schedule as command
-        case "services":
-            from edge.cli.services import services as command
-        case _:
-            return None
-    return command
-
-
-def _viewer_command(name: str) -> click.Command | None:
-    """Commands about viewers and their tokens."""
-    match name:
-        case "doctor":
-            from edge.cli.doctor import doctor as command
-        case "quality":
-            from edge.cli.quality import quality as command
-        case "report":
-            from edge.cli.report import report as command
-        case "sign-url":
-            from edge.cli.signing import sign_url as command
-        case "signing-keys":
-            from edge.cli.signing_keys import signing_keys as command
-        case "revoke":
-            from edge.cli.revoke import revoke as command
-        case "revocations":
-            from edge.cli.revoke import revocations as command
-        case "shared-tokens":
-            from edge.cli.revoke import shared_tokens as command
-        case _:
-            return None
+    if name == "run":
+        act_as_init()  # before the imports, which take most of a node's start
+    command: click.Command | None = pkgutil.resolve_name(COMMANDS[name]) if name in COMMANDS else None
     return command
