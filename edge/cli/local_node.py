@@ -14,7 +14,7 @@ from edge.config.ports import AdminConfig
 from edge.config.toml import read_toml
 from edge.model import Address, ConfigError
 from edge.net.sockets import as_local
-from edge.net.text_files import decode_text, read_text
+from edge.net.text_files import SAVE_AS_UTF8, decode_text, read_text
 
 SETTINGS_FILE = "/etc/edge/edge.toml"
 SERVICE_USER = "edge"  # as in the units
@@ -62,7 +62,9 @@ def read_local_token(path: str) -> str:
         rights: dict[str, Any] = {"user": owner.pw_uid, "group": owner.pw_gid, "extra_groups": groups}
         command = ["/bin/cat", path]
         return decode_text(subprocess.check_output(command, env={}, timeout=_READ_S, **rights))  # noqa: S603
-    except OSError, UnicodeDecodeError, subprocess.SubprocessError:
+    except UnicodeDecodeError:
+        raise ConfigError(SETTINGS_FILE, f"{path} is not UTF-8 text", SAVE_AS_UTF8) from None
+    except OSError, subprocess.SubprocessError:
         problem = f"the owner of this file cannot read {path}"
         raise ConfigError(SETTINGS_FILE, problem, "correct admin.token_file, or use --token-file") from None
 

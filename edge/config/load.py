@@ -55,7 +55,7 @@ class Source:
 
     @classmethod
     def toml(cls, text: str, where: str) -> Source:
-        """Settings from the contents of a TOML file, which is named `where`. A byte order mark is ignored.
+        """Settings from the contents of a TOML file, which is named `where`.
 
         Raises:
             ConfigError: the text is not TOML, or has an unknown section or field.

@@ -28,7 +28,7 @@ def parse_origin_headers(text: str, where: str) -> dict[str, str]:
         ConfigError: a line is invalid. The message has its number, but not its text, which may be secret.
     """
     fields: dict[str, str] = {}
-    for number, line in enumerate(text.removeprefix("\ufeff").splitlines(), 1):
+    for number, line in enumerate(text.splitlines(), 1):
         if not line.strip() or line.lstrip().startswith("#"):
             continue
         place = f"{where}:{number}"

@@ -49,7 +49,7 @@ def parse_s3_keys(text: str, where: str) -> S3Keys:
         return _parse_json(text, where)
     values: dict[str, str] = {}
     may_name_profile = True
-    for number, line in enumerate(map(str.strip, text.removeprefix("\ufeff").split("\n")), 1):
+    for number, line in enumerate(map(str.strip, text.split("\n")), 1):
         if not line or line.startswith(("#", ";")):
             continue
         place = f"{where}:{number}"

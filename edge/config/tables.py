@@ -24,7 +24,6 @@ def read_tables(text: str, where: str, table: str, most: int) -> Iterator[tuple[
     Raises:
         ConfigError: the text is not TOML, or has too many of them.
     """
-    text = text.removeprefix("\ufeff")
     document = read_toml(text, where, f"begin each entry with [[{table}]]")
     for name in sorted(document.keys() - _KNOWN_TABLES):
         hint = f"begin each entry with [[{']] or [['.join(SERVICE_TABLES)}]]"

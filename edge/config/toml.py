@@ -14,14 +14,13 @@ _LINE = re.compile(r"\(at line (\d+), column \d+\)$")
 
 
 def read_toml(text: str, where: str, hint: str) -> dict[str, Any]:
-    """The tables of a TOML text, which is named `where`. A byte order mark is ignored.
+    """The tables of a TOML text, which is named `where`.
 
     Numbers with a decimal point stay text, so that a version such as 1.10 does not become 1.1.
 
     Raises:
         ConfigError: the text is not TOML; `hint` says what would be right if nothing better is known.
     """
-    text = text.removeprefix("\ufeff")
     try:
         return tomllib.loads(text, parse_float=str)
     except (ValueError, RecursionError) as error:  # also of huge numbers and of deep nesting

@@ -1,9 +1,10 @@
-"""Reads the text files that settings name."""
+"""Reads the text files that users write. All of them are UTF-8; parsers get text without a byte order mark."""
 
-import codecs
 import pathlib
 
 from edge.model import ConfigError
+
+SAVE_AS_UTF8 = 'save it as UTF-8 (Excel: "CSV UTF-8"; PowerShell: Set-Content -Encoding utf8)'
 
 
 def read_text(path: str, field: str) -> str:
@@ -14,17 +15,17 @@ def read_text(path: str, field: str) -> str:
     """
     try:
         return decode_text(pathlib.Path(path).read_bytes())
-    except (OSError, UnicodeDecodeError) as error:
-        reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8 text"
-        raise ConfigError(field, f"{path} cannot be read: {reason}", "name a readable text file") from None
+    except OSError as error:
+        problem = f"{path} cannot be read: {error.strerror}"
+        raise ConfigError(field, problem, "name a readable text file") from None
+    except UnicodeDecodeError:
+        raise ConfigError(field, f"{path} cannot be read: it is not UTF-8 text", SAVE_AS_UTF8) from None
 
 
 def decode_text(raw: bytes) -> str:
-    """Decode UTF-8, or the UTF-16 that Windows writes, without byte order mark and carriage returns.
+    """The text of a file, without a byte order mark, and with a line feed for each kind of line end.
 
     Raises:
-        UnicodeDecodeError: it is neither.
+        UnicodeDecodeError: it is not UTF-8.
     """
-    is_utf16 = raw.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    text = raw.decode("utf-16" if is_utf16 else "utf-8-sig")
-    return text.replace("\r\n", "\n").replace("\r", "\n")
+    return raw.decode("utf-8-sig").replace("\r\n", "\n").replace("\r", "\n")

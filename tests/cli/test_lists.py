@@ -17,7 +17,6 @@ def values_in(tmp_path, content, next_column=AFTER_NAME):
         b'"007"\r\n"Rao Jr"\r\n',
         b'="007";;\n\n Rao Jr \n\x1a',
         "007\r\n".encode("utf-8-sig") + "Rao Jr".encode("utf-8-sig"),
-        "007".encode("utf-16") + "Rao Jr".encode("utf-16"),
         b"007\rRao Jr\r",
     ],
 )
@@ -42,6 +41,11 @@ def test_doubtful_line_is_named_but_not_repeated(tmp_path, line):
     with pytest.raises(ConfigError, match="list, line 2") as raised:
         values_in(tmp_path, b"alice\n" + line)
     assert "bob" not in str(raised.value)
+
+
+def test_utf16_is_refused_with_the_way_to_save_it(tmp_path):
+    with pytest.raises(ConfigError, match=r"is not UTF-8 text; save it as UTF-8 .*PowerShell"):
+        values_in(tmp_path, "007".encode("utf-16") + "Rao Jr".encode("utf-16"))
 
 
 def test_url_may_have_commas_but_no_second_column(tmp_path):

@@ -7,6 +7,7 @@ from hypothesis import strategies as st
 from edge.config import Source, field_types, load
 from edge.config.origins import parse_origins
 from edge.model import ConfigError
+from edge.net.text_files import decode_text
 
 NAME = Source.flags({"node.name": "mumbai"})
 
@@ -98,7 +99,7 @@ def test_variables_from_a_file_with_quotes():
 @pytest.mark.parametrize("byte_order_mark", ["", "\ufeff"])
 def test_toml_lists_and_tables(byte_order_mark):
     text = '[gossip]\nseeds = ["a:1", "b:2"]\n[node]\ntags = { lat = "19.1" }'
-    config = load(Source.toml(byte_order_mark + text, "edge.toml"), NAME)
+    config = load(Source.toml(decode_text((byte_order_mark + text).encode()), "edge.toml"), NAME)
     assert config.gossip.seeds == ("a:1", "b:2")
     assert config.node.tags == {"lat": "19.1"}
 

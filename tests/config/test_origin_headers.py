@@ -4,11 +4,15 @@ import pytest
 
 from edge.config.origin_headers import parse_origin_headers
 from edge.model import ConfigError
+from edge.net.text_files import decode_text
 
 
 def test_fields_are_read():
     text = "\ufeff# comment\n  # another\n\nauthorization:  Bearer a b \r\nX-Key: 1:2\n"
-    assert parse_origin_headers(text, "file") == {"Authorization": "Bearer a b", "X-Key": "1:2"}
+    assert parse_origin_headers(decode_text(text.encode()), "file") == {
+        "Authorization": "Bearer a b",
+        "X-Key": "1:2",
+    }
 
 
 @pytest.mark.parametrize(

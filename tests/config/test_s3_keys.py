@@ -24,7 +24,7 @@ KEYS = "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=hunter2/+=\n"
         "export AWS_ACCESS_KEY_ID='id'\nexport AWS_SECRET_ACCESS_KEY=\"hunter2/+=\" \nAWS_SESSION_TOKEN=\n",
     ],
 )
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_usual_forms_of_the_file_are_read(tmp_path, text, encoding):
     (tmp_path / "keys").write_text(text, encoding, newline="\r\n")
     assert read_s3_keys(str(tmp_path / "keys")) == S3Keys("id", "hunter2/+=")

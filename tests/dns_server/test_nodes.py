@@ -143,7 +143,7 @@ async def test_changed_files_count_and_a_wrong_one_does_not(zones, tmp_path, htt
     assert await zones.for_pune() == [PUNE]
     zones.places.write_text("10.1.0.0/16 Delhi\n")
     for text in ('_acme-challenge TXT "token"\r\n', "_acme-challenge TXT"):
-        file.write_text(text, "utf-16")
+        file.write_text(text, "utf-8-sig")
         await asyncio.sleep(2.5)
         assert texts(await zones.ask("_acme-challenge", "TXT")) == ['"token"']
     assert await zones.for_pune() == [DELHI]

@@ -109,7 +109,7 @@ def test_each_secret_is_private_and_only_where_it_is_needed():
         assert not any(path.stat().st_mode & 0o077 for path in copies)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_second_run_changes_nothing(encoding):
     init()
     Path("hosts/keys/signer.json").unlink()  # the login service has it

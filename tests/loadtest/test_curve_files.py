@@ -48,9 +48,8 @@ def test_steady_viewers_arrive_once_and_stay(ramp_s):
     "content",
     [
         PLAIN.replace("\n", "\r\n").encode("utf-8-sig"),
-        PLAIN.replace(",", "\t").encode("utf-16"),
-        PLAIN.encode("utf-16-le"),
-        table(header="Zeit;Zuschauer (Köln)").encode("cp1252"),
+        PLAIN.replace(",", "\t"),
+        table(header="Zeit;Zuschauer (Köln)"),
         'sep=,\r\n"Time","sum(edge_viewers{job=""a,b""})"\r\n21:00,800\r\n21:01,"1,200"\r\n21:03,"25,300"',
         PLAIN.partition("\n")[2],
         "Derby, second leg\nExported,2026-12-26\n\n" + PLAIN + ",\nTotal,27300\nSource: our analytics\n",
@@ -142,6 +141,9 @@ def test_one_of_several_series_or_their_sum_must_be_chosen(read, content):
         (table(("02:59 CEST", "02:00 CET", "02:01 CET")), r":2: .* has another zone"),
         ("time,viewers\n21:00,5\n", r":2: is the only line"),
         ("", r": has no time with a number of viewers"),
+        (PLAIN.replace(",", "\t").encode("utf-16"), r": is not UTF-8 text; save it as UTF-8"),
+        (PLAIN.encode("utf-16-le"), r": is not UTF-8 text; save it as UTF-8"),
+        (table(header="Zeit;Zuschauer (Köln)").encode("cp1252"), r": is not UTF-8 text; .*CSV UTF-8"),
         (b"PK\x03\x04\x14\0", r": is a workbook or an archive; save the sheet as CSV"),
     ],
 )

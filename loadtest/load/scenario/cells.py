@@ -1,6 +1,5 @@
-"""Splits a CSV or TSV file into rows, whichever encoding and separator a program has saved it with."""
+"""Splits a CSV or TSV file into rows, whichever separator a program has saved it with."""
 
-import codecs
 import csv
 import io
 import re
@@ -10,7 +9,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from edge.model import ConfigError
-from edge.net.text_files import decode_text
+from edge.net.text_files import SAVE_AS_UTF8, decode_text
 
 SIZE_MAX_BYTES = 16 * 2**20
 ROWS_MAX = 200_000
@@ -77,14 +76,12 @@ def _read_text(path: Path) -> str:
         raise ConfigError(path.name, problem, "export fewer series, or with a longer interval")
     if raw.startswith(_WORKBOOKS):
         raise ConfigError(path.name, "is a workbook or an archive", "save the sheet as CSV")
-    if b"\0" in raw[:2] and raw[:2] != b"\0\0":  # UTF-16 without a byte order mark
-        raw = (codecs.BOM_UTF16_LE if raw[0] else codecs.BOM_UTF16_BE) + raw
     try:
         text = decode_text(raw)
     except UnicodeDecodeError:
-        text = decode_text(raw.decode("cp1252", errors="replace").encode())
+        raise ConfigError(path.name, "is not UTF-8 text", SAVE_AS_UTF8) from None
     if "\0" in text:
-        raise ConfigError(path.name, "is not text", "save it as CSV in UTF-8")
+        raise ConfigError(path.name, "is not UTF-8 text", SAVE_AS_UTF8)
     return text.translate(_INVISIBLE)
 
 

@@ -288,7 +288,9 @@ async def test_purge_of_a_file_of_urls(start, origin, http, tmp_path):
     result = await run_edge(*command, str(file))
     assert (result.exit_code, keys(pune)) == (2, [])
     assert f"{file}, line 3: " in result.stderr
-    file.write_text("\r\n".join(["# changed", *(f"/{number}" for number in range(1001)), SEGMENT]), "utf-16")
+    file.write_text(
+        "\r\n".join(["# changed", *(f"/{number}" for number in range(1001)), SEGMENT]), "utf-8-sig"
+    )
     result = await run_edge(*command, str(file))
     assert result.exit_code == 0
     assert f"purge url:{SEGMENT} and 1001 more: applied by 2 of 2 members" in result.stdout

@@ -166,7 +166,7 @@ async def test_commands(start, signer, tmp_path):
     async def edge(*arguments):
         return await run_edge(*arguments, "--admin", admin_of(pune))
 
-    (tmp_path / "names").write_bytes("alice\r\n\r\nbjörn \r\n".encode("utf-16"))
+    (tmp_path / "names").write_bytes("alice\r\n\r\nbjörn \r\n".encode("utf-8-sig"))
     done = await edge("revoke", "subscriber", "--from", str(tmp_path / "names"), "--for", "2h")
     assert done.output.startswith(
         f"revocation {subscriber_id('alice')} and 1 more: applied by 1 of 1 members\n"

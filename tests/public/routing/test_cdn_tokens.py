@@ -53,7 +53,7 @@ def test_cloudfront_gets_a_signed_policy_for_the_folder(tmp_path):
 
 
 def test_akamai_gets_the_token_that_its_own_library_creates(tmp_path):
-    (tmp_path / "key").write_text("52a152a152a152a152a152a152a152a1\n", "utf-16")  # by Notepad
+    (tmp_path / "key").write_text("52a152a152a152a152a152a152a152a1\n", "utf-8-sig")  # by Notepad
     # EdgeAuth(key=…, end_time=1700007300).generate_acl_token("/live/a/*") of akamai-edgeauth 0.3.2
     hmac = "462d672af38b822c45abe337ba3ae3ff1940765de5eef6fda150cbf7f4cdb65f"
     assert query(tmp_path / "key", "akamai") == f"hdnts=exp={EXPIRES}~acl=/live/a/*~hmac={hmac}"

@@ -73,7 +73,7 @@ def test_each_key_of_the_file_counts_and_no_other(login, tmp_path):
     other = type(login)(tmp_path)
     assert refusal(login, other.token()) == "signature"
     login.file.write_text(
-        f"# keys\n{login.file.read_text()}\n\n{other.file.read_text()}", "utf-16", newline="\r\n"
+        f"# keys\n{login.file.read_text()}\n\n{other.file.read_text()}", "utf-8-sig", newline="\r\n"
     )
     assert [grant_of(login, one.token(exp=END)).expires for one in (login, other)] == [END, END]
 
