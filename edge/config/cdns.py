@@ -5,7 +5,7 @@ from typing import Annotated, Literal
 
 from yarl import URL
 
-from edge.config.tables import Place, convert_table, read_tables
+from edge.config.tables import Locate, convert_table, read_tables
 from edge.config.urls import explain_url
 from edge.config.values import FieldType, fields_of, setting
 from edge.model import ConfigError, is_http_url
@@ -195,19 +195,19 @@ def parse_cdns(text: str, where: str, services: frozenset[str] = frozenset()) ->
         ConfigError: the text is not TOML, or a CDN is invalid. The message has the line.
     """
     cdns: list[Cdn] = []
-    for values, place in read_tables(text, where, "cdns", CDNS_MAX):
-        cdn = Cdn(**convert_table(cdn_fields(), values, place))
-        check_cdn(cdn, place)
+    for values, locate in read_tables(text, where, "cdns", CDNS_MAX):
+        cdn = Cdn(**convert_table(cdn_fields(), values, locate))
+        check_cdn(cdn, locate)
         if any(other.name == cdn.name for other in cdns):
-            raise ConfigError(place("name"), f"{cdn.name} is used twice", "give each CDN its own name")
+            raise ConfigError(locate("name"), f"{cdn.name} is used twice", "give each CDN its own name")
         if unknown := sorted(set(cdn.services) - services):
             known = ", ".join(sorted(services)) or "none"
-            raise ConfigError(place("services"), f"no service is named {unknown[0]}", f"known are: {known}")
+            raise ConfigError(locate("services"), f"no service is named {unknown[0]}", f"known are: {known}")
         cdns.append(cdn)
     return tuple(cdns)
 
 
-def check_cdn(cdn: Cdn, place: Place) -> None:
+def check_cdn(cdn: Cdn, locate: Locate) -> None:
     """Check what depends on other fields.
 
     Raises:
@@ -217,27 +217,27 @@ def check_cdn(cdn: Cdn, place: Place) -> None:
         if (url or name == "url") and not _is_plain_url(url):
             kind = "a URL without password and query"
             hint = "use e.g. https://cdn.example.com"
-            raise ConfigError(place(name), *explain_url(url, kind, hint, path_allowed=True))
+            raise ConfigError(locate(name), *explain_url(url, kind, hint, path_allowed=True))
     if (cdn.role == "share") != (cdn.percent > 0):
         raise ConfigError(
-            place("percent"), f"is {cdn.percent:g} with role {cdn.role}", 'set it only with role = "share"'
+            locate("percent"), f"is {cdn.percent:g} with role {cdn.role}", 'set it only with role = "share"'
         )
     if (cdn.signing == "none") == bool(cdn.signing_key_file):
         raise ConfigError(
-            place("signing_key_file"), f"does not fit signing = {cdn.signing!r}", "set both or none"
+            locate("signing_key_file"), f"does not fit signing = {cdn.signing!r}", "set both or none"
         )
     if (cdn.signing == "cloudfront") != bool(cdn.signing_key_id):
         raise ConfigError(
-            place("signing_key_id"),
+            locate("signing_key_id"),
             f"does not fit signing = {cdn.signing!r}",
             'set it only with signing = "cloudfront"',
         )
     if unknown := sorted(set(cdn.purge_covers) - {"queries", "prefixes", "tags"}):
         raise ConfigError(
-            place("purge_covers"), f"{unknown[0]!r} is unknown", "use queries, prefixes and tags"
+            locate("purge_covers"), f"{unknown[0]!r} is unknown", "use queries, prefixes and tags"
         )
     if cdn.purge == "fastly" and not cdn.purge_token_file:
-        raise ConfigError(place("purge_token_file"), "is not set", "Fastly's API needs a token")
+        raise ConfigError(locate("purge_token_file"), "is not set", "Fastly's API needs a token")
 
 
 def _is_plain_url(url: str) -> bool:

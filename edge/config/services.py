@@ -19,7 +19,7 @@ from edge.config.origin_headers import is_reserved
 from edge.config.origins import OriginServer, parse_origins
 from edge.config.response_headers import parse_response_headers
 from edge.config.signing import RFC_9246, TOKEN_FIELD, TOKEN_NAMES, AkamaiOptions, KeysFile, TokenNames
-from edge.config.tables import Place, convert_table, read_tables
+from edge.config.tables import Locate, convert_table, read_tables
 from edge.config.values import FieldType, fields_of, setting
 from edge.model import ConfigError, is_http_url
 
@@ -431,12 +431,12 @@ def parse_services(text: str, where: str) -> ServiceTable:
     services: list[Service] = []
     unsigned = set()
     unrestricted = set()
-    for values, place in read_tables(text, where, "services", SERVICES_MAX):
-        service = Service(**convert_table(service_fields(), values, place))
-        _check(service, services, place)
+    for values, locate in read_tables(text, where, "services", SERVICES_MAX):
+        service = Service(**convert_table(service_fields(), values, locate))
+        _check(service, services, locate)
         services.append(service)
         if "signing" not in values and service.signing_format != RFC_9246:
-            raise ConfigError(place("signing_format"), "alone protects nothing", "add signing = true")
+            raise ConfigError(locate("signing_format"), "alone protects nothing", "add signing = true")
         if "signing" in values and not service.signing:
             unsigned.add(service.name)
         if ("allow" in values or "deny" in values) and not service.is_restricted:
@@ -449,84 +449,86 @@ def service_origins(service: Service, default: tuple[OriginServer, ...]) -> tupl
     return parse_origins("", service.origins) if service.origins else default
 
 
-def _check(service: Service, earlier: list[Service], place: Place) -> None:
+def _check(service: Service, earlier: list[Service], locate: Locate) -> None:
     """Check what depends on other fields or other services."""
     if any(other.name == service.name for other in earlier):
-        raise ConfigError(place("name"), f"{service.name} is used twice", "give each service its own name")
+        raise ConfigError(locate("name"), f"{service.name} is used twice", "give each service its own name")
     for field_name, (pattern, kind, example) in ITEMS.items():
         for value in getattr(service, field_name):
             if not pattern.fullmatch(value):
-                raise ConfigError(place(field_name), f"{value!r} is not a {kind}", f"use e.g. {example}")
+                raise ConfigError(locate(field_name), f"{value!r} is not a {kind}", f"use e.g. {example}")
     if service.origin_host and not (
         is_http_url(f"http://{service.origin_host}") and _NAME_AND_PORT.fullmatch(service.origin_host)
     ):
         raise ConfigError(
-            place("origin_host"), f"{service.origin_host} is not a host name", "use e.g. packager.internal"
+            locate("origin_host"), f"{service.origin_host} is not a host name", "use e.g. packager.internal"
         )
     if reserved := [name for name in service.forward_headers if is_reserved(name)]:
         raise ConfigError(
-            place("forward_headers"), f"{reserved[0]} is set by the cache itself", "leave it out"
+            locate("forward_headers"), f"{reserved[0]} is set by the cache itself", "leave it out"
         )
     if service.origins:
         try:
             parse_origins("", service.origins)
         except ConfigError as error:
-            raise ConfigError(place("origins"), error.problem, error.hint) from None
-    _check_signing(service, place)
-    _check_places(service, place)
-    _check_certificate(service, earlier, place)
-    _check_headers(service, place)
+            raise ConfigError(locate("origins"), error.problem, error.hint) from None
+    _check_signing(service, locate)
+    _check_places(service, locate)
+    _check_certificate(service, earlier, locate)
+    _check_headers(service, locate)
     if service.ttl_min_s > service.ttl_max_s:
-        raise ConfigError(place("ttl_min_s"), "is above ttl_max_s", "make it the smaller one")
+        raise ConfigError(locate("ttl_min_s"), "is above ttl_max_s", "make it the smaller one")
     for other in earlier:
         if not _overlap(service.hosts, other.hosts):
             continue
         if same := sorted(set(service.prefixes) & set(other.prefixes)):
             problem = f"{other.name} has the same hosts and the path {same[0]}"
-            raise ConfigError(place("paths"), problem, "change one of them")
+            raise ConfigError(locate("paths"), problem, "change one of them")
 
 
-def _check_signing(service: Service, place: Place) -> None:
+def _check_signing(service: Service, locate: Locate) -> None:
     form = service.signing_format
     name = service.signing_token_name
     rule = QueryRule.parse(service.query)
     if service.signing and form != RFC_9246 and not service.signing_keys_file:
-        raise ConfigError(place("signing_format"), f"{form} needs keys of its own", "set signing_keys_file")
+        raise ConfigError(locate("signing_format"), f"{form} needs keys of its own", "set signing_keys_file")
     if name and (name == TOKEN_FIELD or form not in TOKEN_NAMES or TOKEN_NAMES[form].has_parts):
-        raise ConfigError(place("signing_token_name"), f"cannot be {name} with {form}", "leave it out")
+        raise ConfigError(locate("signing_token_name"), f"cannot be {name} with {form}", "leave it out")
     for option in ("signing_session_s", "signing_ignore_data"):
         if getattr(service, option) and form != "akamai":
-            raise ConfigError(place(option), f"is only for the format akamai, not for {form}", "leave it out")
+            raise ConfigError(
+                locate(option), f"is only for the format akamai, not for {form}", "leave it out"
+            )
     if rule.keeps_named and (kept := sorted(rule.names.intersection(service.token_names.fields))):
         raise ConfigError(
-            place("query"), f"would put the token's {kept[0]} into cache keys", "leave that field out"
+            locate("query"), f"would put the token's {kept[0]} into cache keys", "leave that field out"
         )
 
 
-def _check_certificate(service: Service, earlier: list[Service], place: Place) -> None:
+def _check_certificate(service: Service, earlier: list[Service], locate: Locate) -> None:
     if not (service.tls_cert_file or service.tls_key_file):
         return
     for name in ("tls_cert_file", "tls_key_file", "hosts"):
         if not getattr(service, name):
             raise ConfigError(
-                place(name), "is not set", "a certificate needs tls_cert_file, tls_key_file and hosts"
+                locate(name), "is not set", "a certificate needs tls_cert_file, tls_key_file and hosts"
             )
     for other in earlier:
         same = sorted(set(service.hosts) & set(other.hosts))
         if same and other.tls_cert_file not in ("", service.tls_cert_file):
             problem = f"{other.name} has another certificate for {same[0]}"
-            raise ConfigError(place("tls_cert_file"), problem, "use the same file in both")
+            raise ConfigError(locate("tls_cert_file"), problem, "use the same file in both")
 
 
-def _check_headers(service: Service, place: Place) -> None:
-    parse_response_headers(service.response_headers, place("response_headers"))
+def _check_headers(service: Service, locate: Locate) -> None:
+    parse_response_headers(service.response_headers, locate("response_headers"))
     for site in service.cors_sites:
         if site.endswith(":443" if site.startswith("https:") else ":80"):
             hint = f"use {site.rpartition(':')[0]}, as browsers do"
-            raise ConfigError(place("cors_sites"), f"{site} has the default port", hint)
+            raise ConfigError(locate("cors_sites"), f"{site} has the default port", hint)
 
 
-def _check_places(service: Service, place: Place) -> None:
+def _check_places(service: Service, locate: Locate) -> None:
     listed: dict[str, str] = {}  # the field that has each entry
     for name in ("allow", "deny"):
         for entry in getattr(service, name):
@@ -537,10 +539,10 @@ def _check_places(service: Service, place: Place) -> None:
                 if "host bits" in str(error):
                     hint = f"use {ipaddress.ip_network(entry, strict=False)} or a longer prefix"
                 raise ConfigError(
-                    place(name), f"{entry!r} is neither a country nor a network", hint
+                    locate(name), f"{entry!r} is neither a country nor a network", hint
                 ) from None
             if listed.setdefault(normal, name) != name:
-                raise ConfigError(place(name), f"{entry} is in allow as well", "remove it from one of them")
+                raise ConfigError(locate(name), f"{entry} is in allow as well", "remove it from one of them")
 
 
 def _overlap(hosts: tuple[str, ...], others: tuple[str, ...]) -> bool:

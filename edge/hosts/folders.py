@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from edge.config.toml import line_of, read_toml
+from edge.config.toml import KeyLines, read_toml
 from edge.hosts.description import KEYS_FOLDER, Cluster, parse_cluster
 from edge.hosts.files import INSTALL, MAIN_FILES, File, Files, cluster_files
 from edge.hosts.keys import keys_of
@@ -92,7 +92,7 @@ def _with_lines(description: Path, text: str) -> Iterator[None]:
     try:
         yield
     except ConfigError as error:
-        line = line_of(text, error.field.split("."))
+        line = KeyLines(text).find(*error.field.split("."))
         place = f"{description}:{line}" if line else description
         raise ConfigError(f"{place}: {printable(error.field)}", error.problem, error.hint) from None
 
