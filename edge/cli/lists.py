@@ -3,10 +3,11 @@
 import re
 from collections.abc import Iterator
 
+from edge.config.columns import IN_QUOTES, unquote
 from edge.model import ConfigError
 from edge.net.text_files import read_text
 
-_QUOTED = re.compile(r'=?"((?:[^"]|"")*)"[,;\s]*')  # a cell of CSV, perhaps before empty ones
+_QUOTED = re.compile(rf"=?{IN_QUOTES}[,;\s]*")  # a cell of CSV, perhaps before empty ones
 _ROUNDED = re.compile(r"\d(?:[.,]\d+)?E\+\d+", re.IGNORECASE)
 _JOINERS = dict.fromkeys((0x200C, 0x200D))  # invisible, but part of words in Indian scripts
 # Where a second column begins. URLs and tokens may have commas and semicolons of their own.
@@ -30,7 +31,7 @@ def read_list(file: str, option: str, next_column: re.Pattern[str]) -> Iterator[
 
 def _value(cell: str, where: str, next_column: re.Pattern[str]) -> str:
     quoted = _QUOTED.fullmatch(cell)
-    value = quoted[1].replace('""', '"').strip() if quoted else cell
+    value = unquote(quoted[1]) if quoted else cell
     if _ROUNDED.fullmatch(value):
         raise ConfigError(where, "is a number that a spreadsheet has rounded", "export the column as text")
     if not quoted and (cell.startswith(('"', "'", "“", "[", "{")) or next_column.search(cell)):

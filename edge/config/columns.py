@@ -1,23 +1,55 @@
-"""Splits the lines of a table that people or spreadsheets have written into columns."""
+"""Splits tables that people or spreadsheets have written into columns: places, lists and curves of viewers.
+
+`read_csv` reads rows with a known separator. The other functions are for tables that are also written by hand, where
+each line may have its own separator and a comment.
+"""
 
 import csv
 import re
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from edge.model import ConfigError
 
-_QUOTED = re.compile(r'(?<![^\s,;|])"(?:[^"]|"")*"')  # a quote begins only where a value does
-_WORD = re.compile(r'"((?:[^"]|"")*)"(?!\S)|(\S+)')
+IN_QUOTES = r'"((?:[^"]|"")*)"'  # a value as CSV quotes it; `unquote` takes the group
+_QUOTED = re.compile(rf"(?<![^\s,;|]){IN_QUOTES}")  # a quote begins only where a value does
+_WORD = re.compile(rf"{IN_QUOTES}(?!\S)|(\S+)")
 _SINGLE_TABS = re.compile(r"\S+(\t\S+)+")  # columns that are aligned by hand have several
 _BY_HAND = re.compile(r"^ |\t | \t| $|#|^\S*\d ")  # the last: a blank after a prefix
 _INVISIBLE = dict.fromkeys(map(ord, "\u200b\u200e\u200f\u2060\ufeff"))
 _QUOTE_HINT = 'put a name with blanks, separators or # between two ", e.g. "Airtel #2"'
 
 
+def read_csv(
+    lines: Iterable[str], separator: str, position_of: Callable[[int], str]
+) -> Iterator[tuple[str, list[str]]]:
+    """The position and the values of each row. `position_of` gets the index of the row's first line.
+
+    Raises:
+        ConfigError: the lines are not CSV.
+    """
+    reader = csv.reader(lines, delimiter=separator, skipinitialspace=True)
+    first = 0
+    try:
+        for values in reader:
+            yield position_of(first), [value.strip() for value in values]
+            first = reader.line_num
+    except csv.Error as error:
+        raise ConfigError(position_of(first), f"is not CSV: {error}", "close each quotation mark") from None
+
+
+def unquote(inside: str) -> str:
+    """The value that stands between the quotes of `IN_QUOTES`."""
+    return inside.replace('""', '"').strip()
+
+
+def without_invisible(text: str) -> str:
+    """A text without the invisible characters that are copied along from web pages, or remain of joined files."""
+    return text if text.isascii() else text.translate(_INVISIBLE)
+
+
 def cut_comment(line: str) -> tuple[str, str]:
     """A line up to a `#` that is not in quotes, without invisible characters; and the rest, with the `#`."""
-    if not line.isascii():
-        line = line.translate(_INVISIBLE)
+    line = without_invisible(line)
     start = _without_quoted(line).find("#")
     return (line, "") if start < 0 else (line[:start], line[start:])
 
@@ -68,12 +100,9 @@ def split_columns(content: str, separator: str, position: str) -> list[str]:
     if re.search(r'(?<![^\s,;|])"', _without_quoted(content)) and content.count('"') % 2:
         raise ConfigError(position, 'has a " that is not closed', _QUOTE_HINT)
     if not separator:
-        return [word or quoted.replace('""', '"').strip() for quoted, word in _WORD.findall(content)]
-    try:
-        [columns] = csv.reader([content], delimiter=separator, skipinitialspace=True)
-    except csv.Error as error:
-        raise ConfigError(position, f"is not CSV: {error}", _QUOTE_HINT) from None
-    return [column.strip() for column in columns]
+        return [word or unquote(quoted) for quoted, word in _WORD.findall(content)]
+    [(_, columns)] = read_csv([content], separator, lambda _: position)
+    return columns
 
 
 def check_comment(content: str, comment: str, separator: str, position: str) -> ConfigError | None:

@@ -1,6 +1,5 @@
 """Splits a CSV or TSV file into rows, whichever separator a program has saved it with."""
 
-import csv
 import io
 import re
 from collections.abc import Callable, Iterator
@@ -8,6 +7,7 @@ from itertools import islice
 from pathlib import Path
 from typing import NamedTuple
 
+from edge.config.columns import read_csv, without_invisible
 from edge.model import ConfigError
 from edge.net.text_files import SAVE_AS_UTF8, decode_text
 
@@ -19,7 +19,6 @@ _SEPARATORS = "\t;|,"  # the comma is last, because it also occurs within number
 _SEPARATOR_LINE = re.compile(r'"?sep=(.)"?[,;\t]*\n', re.IGNORECASE)  # Grafana writes it for Excel
 _SAMPLED_ROWS = 2000
 _WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
-_INVISIBLE = dict.fromkeys(map(ord, "\ufeff\u200b\u200e\u200f\x1a"))
 _AS_TEXT = re.compile(r"""="(.*)"|'(.*?)'?""")  # how spreadsheets keep a cell from being converted
 
 
@@ -82,26 +81,20 @@ def _read_text(path: Path) -> str:
         raise ConfigError(path.name, "is not UTF-8 text", SAVE_AS_UTF8) from None
     if "\0" in text:
         raise ConfigError(path.name, "is not UTF-8 text", SAVE_AS_UTF8)
-    return text.translate(_INVISIBLE)
+    return without_invisible(text).replace("\x1a", "")  # `copy` ends a file with Ctrl-Z
 
 
 def _split(text: str, separator: str, name: str, first_line: int) -> Iterator[Row]:
     if separator in '" ':
         raise ConfigError(f"{name}:1", f"{separator!r} cannot separate columns", "use commas or tabs")
-    reader = csv.reader(io.StringIO(text), delimiter=separator, skipinitialspace=True)
-    line = first_line
-    try:
-        for fields in reader:
-            place, line = f"{name}:{line}", first_line + reader.line_num
-            if len(fields) > COLUMNS_MAX:
-                raise ConfigError(place, f"has more than {COLUMNS_MAX} columns", EXAMPLE)
-            texts = [_clean(one) for one in fields]
-            while texts and not texts[-1]:
-                texts.pop()
-            if texts:
-                yield Row(texts, place)
-    except csv.Error as error:
-        raise ConfigError(f"{name}:{line}", f"is not CSV: {error}", "close each quotation mark") from None
+    for place, fields in read_csv(io.StringIO(text), separator, lambda index: f"{name}:{first_line + index}"):
+        if len(fields) > COLUMNS_MAX:
+            raise ConfigError(place, f"has more than {COLUMNS_MAX} columns", EXAMPLE)
+        texts = [_clean(one) for one in fields]
+        while texts and not texts[-1]:
+            texts.pop()
+        if texts:
+            yield Row(texts, place)
 
 
 def _clean(field: str) -> str:
