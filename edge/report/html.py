@@ -1,28 +1,22 @@
 """HTML as nested calls; all text is escaped unless it is `Markup`."""
 
-import html
 from collections.abc import Iterable, Sequence
 from pathlib import Path
+
+from markupsafe import Markup
 
 _STYLE = Path(__file__).with_name("style.css")
 
 
-class Markup(str):
-    """Text that is HTML already."""
-
-    __slots__ = ()
-
-
 def tag(element: str, /, *children: str, **attributes: str) -> Markup:
     """An element; the attribute `class_` stands for class."""
-    written = "".join(f' {name.rstrip("_")}="{html.escape(value)}"' for name, value in attributes.items())
-    inner = "".join(one if isinstance(one, Markup) else html.escape(str(one)) for one in children)
-    return Markup(f"<{element}{written}>{inner}</{element}>")
+    written = (Markup(' {}="{}"').format(name.rstrip("_"), value) for name, value in attributes.items())
+    return Markup("<{0}{1}>{2}</{0}>").format(element, Markup().join(written), Markup().join(children))
 
 
 def join_lines(parts: Iterable[str]) -> Markup:
     """Parts, each on its own line."""
-    return Markup("\n".join(one if isinstance(one, Markup) else html.escape(one) for one in parts))
+    return Markup("\n").join(parts)
 
 
 def table(head: Sequence[str], rows: Iterable[Sequence[str]], numbers: Sequence[int] = ()) -> Markup:
@@ -36,9 +30,7 @@ def table(head: Sequence[str], rows: Iterable[Sequence[str]], numbers: Sequence[
         return tag("tr", *parts)
 
     body = join_lines(row("td", one) for one in rows)
-    return tag(
-        "div", tag("table", tag("thead", row("th", head)), Markup("\n"), tag("tbody", body)), class_="wide"
-    )
+    return tag("div", tag("table", tag("thead", row("th", head)), "\n", tag("tbody", body)), class_="wide")
 
 
 def cards(findings: Iterable[tuple[str, str, str]]) -> Markup:
@@ -52,6 +44,7 @@ def cards(findings: Iterable[tuple[str, str, str]]) -> Markup:
 
 def document(title: str, body: Iterable[str]) -> str:
     """A whole page, which loads nothing from elsewhere and forbids the browser to do so."""
+    style = Markup(_STYLE.read_text("utf-8"))  # noqa: S704  (a file of this package)
     return f"""<!doctype html>
 <html lang="en">
 <head>
@@ -60,7 +53,7 @@ def document(title: str, body: Iterable[str]) -> str:
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; style-src 'unsafe-inline'; img-src data:">
 <link rel="icon" href="data:,">
 {tag("title", title)}
-{tag("style", Markup(_STYLE.read_text("utf-8")))}
+{tag("style", style)}
 </head>
 <body>
 {tag("main", join_lines(body))}

@@ -2,9 +2,11 @@
 
 from collections.abc import Iterator
 
+from markupsafe import Markup
+
 from edge.net.text import printable
 from edge.report import sections
-from edge.report.html import Markup, cards, document, join_lines, table, tag
+from edge.report.html import cards, document, join_lines, table, tag
 from edge.report.plot import Line, plot
 from edge.report.schema import Report
 from edge.report.wording import duration

@@ -5,7 +5,9 @@ import time
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from edge.report.html import Markup, join_lines, tag
+from markupsafe import Markup
+
+from edge.report.html import join_lines, tag
 from edge.report.schema import Report
 from edge.report.sections import describe, local
 

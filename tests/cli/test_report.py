@@ -4,9 +4,9 @@ import json
 import re
 import time
 from datetime import datetime
-from html import escape
 
 import pytest
+from markupsafe import escape
 
 from edge.cli.report import parse_times
 from edge.model import UrgentEvent

@@ -4,9 +4,10 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from markupsafe import Markup
 from matplotlib.figure import Figure
 
-from edge.report.html import Markup, cards, document, join_lines, table, tag
+from edge.report.html import cards, document, join_lines, table, tag
 from loadtest.load.report import outcome, sections
 from loadtest.load.report.experience import LATENCY_COLUMNS, findings, latencies, totals, warnings
 from loadtest.load.report.files import holds
@@ -93,7 +94,7 @@ def _plots(runs: Sequence[ReportedRun], shown: Sequence[Plot | OtherPlot]) -> It
             figure, missing = plot.draw(runs), plot.missing
         heading = tag("h3", plot.title)
         if figure:
-            svg = Markup(to_svg(figure, plot.key, f"{plot.title}. {plot.explanation}".replace('"', "")))
+            svg = Markup(to_svg(figure, plot.key, f"{plot.title}. {plot.explanation}".replace('"', "")))  # noqa: S704  (matplotlib escapes texts)
             caption = tag("figcaption", plot.explanation)
             yield join_lines([tag("figure", heading, caption, svg, id=f"plot-{plot.key}")])
         elif missing:

@@ -3,7 +3,9 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from edge.report.html import Markup, table, tag
+from markupsafe import Markup
+
+from edge.report.html import table, tag
 from edge.report.wording import number, percent
 from loadtest.load.report.figures import figure
 from loadtest.load.report.reported_run import ReportedRun

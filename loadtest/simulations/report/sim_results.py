@@ -3,7 +3,9 @@
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from edge.report.html import Markup, table, tag
+from markupsafe import Markup
+
+from edge.report.html import table, tag
 from loadtest.load.report.figures import figure
 
 ROUTING_FIGURES = ("load-max", "balance", "refused", "cut-off", "unserved-s", "to-dead", "level-max")

@@ -3,7 +3,9 @@
 from collections.abc import Mapping
 from typing import Any
 
-from edge.report.html import Markup, join_lines, table, tag
+from markupsafe import Markup
+
+from edge.report.html import join_lines, table, tag
 from loadtest.load.report.figures import figure, figures, meaning
 from loadtest.load.report.reported_run import ReportedRun
 from loadtest.simulations.report import sim_results
