@@ -1,7 +1,6 @@
 """`edge events --follow`: the last events of a node, then new ones as it streams them."""
 
 import asyncio
-from collections import OrderedDict
 from collections.abc import AsyncIterator, Callable
 from typing import Any, NamedTuple
 
@@ -10,6 +9,7 @@ import orjson
 
 from edge.cli.client import NoAnswerError, error_from_response
 from edge.model import ConfigError
+from edge.state.bounded import BoundedDict
 
 # A node sends a heartbeat every 4 s.
 STREAM_TIMEOUT = aiohttp.ClientTimeout(total=None, connect=5, sock_read=15)
@@ -52,7 +52,7 @@ class EventFollower:
         self._on_notice = on_notice
         self._names = names
         self._id = ""
-        self._shown_durable: OrderedDict[tuple[Any, ...], None] = OrderedDict()
+        self._shown_durable = BoundedDict[tuple[Any, ...], None](_SHOWN_MAX)
         self._failures = 0  # in a row
         self.missed = 0  # events that the node no longer had after a reconnect
 
@@ -121,9 +121,7 @@ class EventFollower:
         key = tuple(event.data.get(name) for name in ("kind", "key", "time", "origin"))
         if event.name != "durable" or key in self._shown_durable:
             return False
-        self._shown_durable[key] = None
-        if len(self._shown_durable) > _SHOWN_MAX:
-            self._shown_durable.popitem(last=False)
+        self._shown_durable.put(key, None)
         return True
 
     def _count_gap(self, number: str) -> None:

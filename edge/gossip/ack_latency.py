@@ -1,7 +1,8 @@
 """How soon each member applied the events that this node created."""
 
-from collections import OrderedDict
 from collections.abc import Callable, Mapping
+
+from edge.state.bounded import BoundedDict
 
 EVENTS_MAX = 32  # the newest ones; who asks for latencies does so soon after creating the event
 
@@ -10,13 +11,11 @@ class AckLatency:
     """For recent events of this node: the seconds until it knew that a member had applied the event."""
 
     def __init__(self) -> None:
-        self._events: OrderedDict[int, tuple[float, dict[str, float]]] = OrderedDict()
+        self._events = BoundedDict[int, tuple[float, dict[str, float]]](EVENTS_MAX)
 
     def add_event(self, digest: int, now: float) -> None:
         """Start to measure an event that this node has just created."""
-        self._events[digest] = (now, {})
-        if len(self._events) > EVENTS_MAX:
-            self._events.popitem(last=False)
+        self._events.put(digest, (now, {}))
 
     def on_applied(self, name: str, now: float, has_applied: Callable[[int], bool]) -> None:
         """Record which events a member has newly applied; `has_applied` takes the digest of an event."""

@@ -4,7 +4,7 @@ There are no acknowledgement messages. Each load row carries a digest of the eve
 equals a digest that this node had at some time, the other node has applied all events that this node had applied then.
 """
 
-from collections import OrderedDict, deque
+from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 
 from msgspec import structs
@@ -45,7 +45,8 @@ class Events:
         self._serials: dict[int, int] = {}  # applied events by digest, numbered in the order of application
         self._serial = 0
         self._applied = 0  # XOR of the digests of all applied events
-        self._history: OrderedDict[int, int] = OrderedDict({0: 0})  # latest serial at each earlier digest
+        self._history = BoundedDict[int, int](_HISTORY)  # latest serial at each earlier digest
+        self._history.put(0, 0)
         # Called with each new event, whether it was created here, and the time.
         self.on_new: list[Callable[[Durable, bool, float], None]] = []
         self._ack_latency = AckLatency()
@@ -258,10 +259,7 @@ class Events:
     def _toggle(self, digest: int) -> None:
         """Add an event to `applied`, or remove it."""
         self._applied ^= digest
-        self._history[self.applied] = self._serial
-        self._history.move_to_end(self.applied)
-        if len(self._history) > _HISTORY:
-            self._history.popitem(last=False)
+        self._history.put(self.applied, self._serial)
 
     def _expire(self, now: float) -> None:
         wall_ms = self._wall_ms(now)

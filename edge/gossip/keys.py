@@ -13,7 +13,6 @@ load rows the present ones if they differ. From this alone each node decides:
 A member whose keys are not known yet blocks the change.
 """
 
-from collections import OrderedDict
 from collections.abc import Sequence
 
 from msgspec.structs import replace
@@ -23,6 +22,7 @@ from edge.gossip.identity import Identity
 from edge.gossip.members import MemberTable
 from edge.gossip.timers import Timer, Timers
 from edge.model import Address, Member, Status, first_version
+from edge.state.bounded import BoundedDict
 from edge.wire.compress import default_compressor
 from edge.wire.errors import Drop
 from edge.wire.frame import HEADER, Decryptor, Encryptor, Recipient
@@ -60,8 +60,8 @@ class Keys:
         # Ids for which unreachable members, or missing keys, do not block a change.
         self._forced: Sequence[int] = ()
         self._reported: dict[str, bytes] = {}  # ids in the latest load row, by member
-        self._backup_names: OrderedDict[Address, str] = OrderedDict()  # members by their backup address
-        self._joining: OrderedDict[Address, bytes] = OrderedDict()  # ids of nodes that are joining
+        self._backup_names = BoundedDict[Address, str](_ADDRESSES_MAX)  # members by their backup address
+        self._joining = BoundedDict[Address, bytes](_ADDRESSES_MAX)  # ids of nodes that are joining
         self._failed_joins = 0  # in a row; selects the key for nodes whose keys are unknown
         self._timer: Timer | None = None
         self._target_since = 0.0
@@ -110,11 +110,11 @@ class Keys:
 
     def learn_address(self, name: str, address: Address) -> None:
         """Store the backup address of a member, so that datagrams to it use a key that it has."""
-        _remember(self._backup_names, address, name)
+        self._backup_names.put(address, name)
 
     def learn_joiner(self, address: Address, ids: bytes) -> None:
         """Store the key ids of a joining node until it reports them as a member."""
-        _remember(self._joining, address, ids)
+        self._joining.put(address, ids)
 
     def on_seed_result(self, *, answered: bool) -> None:
         """Note whether a seed answered. If none did, the next attempt uses another key."""
@@ -261,14 +261,6 @@ class Keys:
             changes.append(f"encrypts with key {self._ids[0]:02x}")
         for change in changes:
             self._emit("keys", self._name, f"{self._name} {change}", now)
-
-
-def _remember[Value](table: OrderedDict[Address, Value], address: Address, value: Value) -> None:
-    """Store a value. A full table drops its oldest one."""
-    table[address] = value
-    table.move_to_end(address)
-    if len(table) > _ADDRESSES_MAX:
-        table.popitem(last=False)
 
 
 def _has_primary_in(ids: bytes, remaining: bytes) -> bool:

@@ -2,10 +2,10 @@
 
 import logging
 import math
-from collections import OrderedDict
 from collections.abc import Callable
 
 from edge.config import AdminConfig
+from edge.state.bounded import BoundedDict
 from edge.state.token_bucket import TokenBucket
 
 ALL = 5  # all callers together may send this many times what one caller may
@@ -29,15 +29,13 @@ class WriteLimits:
         self._burst = config.writes_burst
         self._clock = clock
         self._all = TokenBucket(ALL * self._rate, ALL * self._burst, clock())
-        self._callers: OrderedDict[str, TokenBucket] = OrderedDict()  # least recently seen first
+        self._callers = BoundedDict[str, TokenBucket](CALLERS_MAX)
 
     def retry_after_s(self, caller: str) -> int:
         """Count a request and return 0; if it is over a limit, return whole seconds until `caller` may retry."""
         now = self._clock()
-        bucket = self._callers.pop(caller, None) or TokenBucket(self._rate, self._burst, now)
-        self._callers[caller] = bucket
-        if len(self._callers) > CALLERS_MAX:
-            self._callers.popitem(last=False)
+        bucket = self._callers.get(caller) or TokenBucket(self._rate, self._burst, now)
+        self._callers.put(caller, bucket)
         if wait_s := max(bucket.wait_s(now), self._all.wait_s(now)):
             return math.ceil(wait_s)
         bucket.spend(1)
@@ -57,7 +55,7 @@ class ThrottledLogger:
         self._log = log
         self._clock = clock
         # By subject: time of the last warning, and how many were left out since.
-        self._subjects: OrderedDict[str, tuple[float, int]] = OrderedDict()
+        self._subjects = BoundedDict[str, tuple[float, int]](_SUBJECTS_MAX)
 
     def warn(self, subject: str, text: str) -> None:
         """Log `text`, unless there was a warning about `subject` a moment ago."""
@@ -68,7 +66,4 @@ class ThrottledLogger:
             return
         more = f" (and {left_out} more like it)" if left_out else ""
         self._log.warning("%s%s", text, more)
-        self._subjects[subject] = (now, 0)
-        self._subjects.move_to_end(subject)
-        if len(self._subjects) > _SUBJECTS_MAX:
-            self._subjects.popitem(last=False)
+        self._subjects.put(subject, (now, 0))
