@@ -1,7 +1,7 @@
 """What the names of segments have in common: a pattern with a number, a template of an MPD, or a folder."""
 
 import re
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping
 from functools import lru_cache
 from itertools import islice
 
@@ -60,25 +60,21 @@ def following(target: str) -> tuple[str, ...]:
     return (f"{before}{int(digits) + 1:0{len(digits)}}{after}",) if digits else ()
 
 
-def split_number(target: str) -> tuple[str, int]:
-    """Pattern and number of a segment, e.g. /live/v240/#.m4s and 7; its path and 0 if it has no number."""
-    return (_split_number_cached if len(target) <= _CACHED_LENGTH_MAX else _split_number)(target)
-
-
-def split_listed(target: str) -> tuple[str, int]:
-    """As `split_number`, with a larger cache: each version of a live playlist repeats most of its segments."""
-    return (_split_listed_cached if len(target) <= _CACHED_LENGTH_MAX else _split_number)(target)
+def cached_split(size_max: int) -> Callable[[str], tuple[str, int]]:
+    """`_split_number` with a cache of its own for this many targets. Long targets are not kept."""
+    cached = lru_cache(size_max)(_split_number)
+    return lambda target: (cached if len(target) <= _CACHED_LENGTH_MAX else _split_number)(target)
 
 
 def _split_number(target: str) -> tuple[str, int]:
+    """Pattern and number of a segment, e.g. /live/v240/#.m4s and 7; its path and 0 if it has no number."""
     before, digits, after = _find_number(target)
     if not digits:
         return path_of(target), 0
     return f"{before}#{after.partition('?')[0]}", int(digits)
 
 
-_split_number_cached = lru_cache(1024)(_split_number)
-_split_listed_cached = lru_cache(2 * PATTERNS_MAX)(_split_number)
+split_number = cached_split(1024)  # small, because the main process has it too
 
 
 def _find_number(target: str) -> tuple[str, str, str]:

@@ -22,7 +22,7 @@ from edge.nginx import protocol
 from edge.nginx.headers import holder_fields, last_fresh_second
 from edge.nginx.keys import encode_path, is_unambiguous
 from edge.public.authorization import Authorizer
-from edge.public.signing.accepted import AcceptedToken, folder_of
+from edge.public.signing.accepted import AcceptedToken, folder_with_slash
 from edge.public.signing.token import has_compact_form
 from edge.state.orders.revocations import Holder
 
@@ -113,9 +113,9 @@ def _means_the_same(authorizer: Authorizer, request: Request, question: Request)
 def _holds_for_folder(guard: TokenGuard, token: AcceptedToken, request: Request) -> bool:
     """Whether all objects in the folder of a request accept its token. A prefix may end within their names."""
     path = request.key.path
-    folder = folder_of(request.key.path)
+    folder = folder_with_slash(request.key.path)
     below = guard.protection.prefixes_below(folder)
-    rules = {guard.rule(prefix) for prefix in below if folder_of(prefix) == folder}
+    rules = {guard.rule(prefix) for prefix in below if folder_with_slash(prefix) == folder}
     return token.covers_folder and is_unambiguous(path) and rules <= {guard.rule(path), None}
 
 

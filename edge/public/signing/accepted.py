@@ -33,7 +33,7 @@ class AcceptedToken(NamedTuple):
     @property
     def covers_folder(self) -> bool:
         """Whether the token is valid for the whole folder."""
-        return self.grant.container.covers(folder_of(self.uri))
+        return self.grant.container.covers(folder_with_slash(self.uri))
 
     def for_session(self, request: Request) -> tuple[str, Grant]:
         """The token with which the player goes on, and its grant. One in a cookie or a path cannot be replaced."""
@@ -83,11 +83,11 @@ class AcceptedToken(NamedTuple):
         widest = ""
         if not self.in_uri or self.grant.renewal or not has_compact_form(self.token) or "%2F" in path:
             return ""
-        folder = folder_of(path)
+        folder = folder_with_slash(path)
         while self.uri.endswith(rest := path[len(folder) :]):
             if not self.grant.container.covers(self.uri.removesuffix(rest)):
                 break
-            widest, folder = folder, folder_of(folder[:-1])
+            widest, folder = folder, folder_with_slash(folder[:-1])
             if len(folder) <= 1:
                 break
         return widest
@@ -116,7 +116,7 @@ class AcceptedToken(NamedTuple):
 
     def _cookie_attributes(self, path: str, scheme: str) -> str:
         """Attributes of the cookie for the folder of a raw path; empty if it cannot have one."""
-        return self._attributes(folder_of(path), self.grant.expires - self.verifier.wall(), scheme)
+        return self._attributes(folder_with_slash(path), self.grant.expires - self.verifier.wall(), scheme)
 
     def _attributes(self, path: str, lifetime_s: float, scheme: str) -> str:
         age_s = int(min(lifetime_s, _COOKIE_MAX_S))
@@ -128,6 +128,6 @@ class AcceptedToken(NamedTuple):
         return f"Path={path}; Max-Age={age_s}; HttpOnly; {site}"
 
 
-def folder_of(path: str) -> str:
-    """A path up to its last slash."""
+def folder_with_slash(path: str) -> str:
+    """A path up to and with its last slash."""
     return path[: path.rfind("/") + 1]

@@ -20,7 +20,7 @@ from edge.http.request import Request
 from edge.http.response import Response, failure_response, text_response
 from edge.http.tokens import tokens_of
 from edge.http.wrapped_tokens import without_session, without_token_fields
-from edge.public.signing.accepted import AcceptedToken, folder_of
+from edge.public.signing.accepted import AcceptedToken, folder_with_slash
 from edge.public.signing.container import Container
 from edge.public.signing.seals import Seals
 from edge.public.signing.token import REASONS, Grant, TokenError
@@ -108,7 +108,7 @@ class TokenGuard:
             bool(tokens[0]),
             request.scheme,
             request.host,
-            folder_of(request.path),
+            folder_with_slash(request.path),
         )
         known = self._folders.get(key)
         now = rule.verifier.wall()
