@@ -1,8 +1,8 @@
 """A cluster of real processes: an origin and nodes."""
 
 import asyncio
-import sys
 
+from edge.demo.processes import edge_command
 from edge.demo.reserved_ports import reserve_port
 from edge.model import Address
 from http_client import metric_value
@@ -101,7 +101,7 @@ class Cluster:
         }
 
     def _start_edge(self, command, *arguments):
-        line = [sys.executable, "-m", "edge", command, *arguments, "--exit-with-parent"]
+        line = edge_command(command, *arguments)
         process = Process(command, self._folder, *line)
         self._processes.append(process)
         return process

@@ -4,13 +4,13 @@ import asyncio
 import os
 import re
 import subprocess
-import sys
 from pathlib import Path
 
 import psutil
 from click.testing import CliRunner
 
 from edge.cli import main
+from edge.demo.processes import edge_command
 from edge.model import Address
 from virtual_time import CLOCK
 from wait import PATIENCE_S, until
@@ -113,7 +113,7 @@ class Node(Process):
     gossip = Address("", 0)
 
     def __init__(self, name, folder, *flags, prefix=(), **options):
-        command = [*prefix, sys.executable, "-m", "edge", "run", *flags, "--exit-with-parent"]
+        command = [*prefix, *edge_command("run", *flags)]
         super().__init__(name, folder, *command, **options)
 
     async def wait_until_running(self):

@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import aiohttp
 
+from edge.demo.processes import edge_command
 from http_client import metric_value
 from netns.hosts import HOSTS, ORIGIN
 from programs import Process, output_of
@@ -209,7 +210,7 @@ class HostCluster:
 
     def _start(self, host, *arguments):
         name = f"{host.name}.{len(self._processes)}"  # each process has its own log
-        command = [sys.executable, "-m", "edge", *arguments, "--exit-with-parent"]
+        command = edge_command(*arguments)
         self.running[host] = Process(name, self.folder, *self.network.command_prefix(host), *command)
         self._processes.append((host, self.running[host]))
 

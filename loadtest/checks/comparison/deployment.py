@@ -18,6 +18,7 @@ import orjson
 
 from edge.config import Source, load
 from edge.demo.origin.server import FAULT_MAX_S
+from edge.demo.processes import edge_command
 from edge.model import ConfigError
 from edge.net.tcp_routes import INITIAL_WINDOW
 from edge.nginx.config import render
@@ -276,7 +277,7 @@ class Deployment:
         self.start(host, "nginx", "nginx", "-e", "stderr", "-p", str(folder), "-c", file)
 
     def _start_edge(self, host: Host, *arguments: str) -> None:
-        self.start(host, "edge", sys.executable, "-m", "edge", *arguments, "--exit-with-parent")
+        self.start(host, "edge", *edge_command(*arguments))
 
     def _write(self, name: str, text: str) -> str:
         (self.out / name).write_text(text)

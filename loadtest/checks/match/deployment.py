@@ -12,6 +12,7 @@ from pathlib import Path
 import aiohttp
 
 from edge.cli.service import until_stopped
+from edge.demo.processes import edge_command
 from edge.hosts.node_settings import ADMIN_PORT
 from edge.http_client import create_client
 from loadtest.checks.comparison.certificate import write_certificate
@@ -97,7 +98,7 @@ class Deployment:
         for host in (*ORIGINS, *self.machines):
             await run(*self.network.command_prefix(host), "sh", "-ec", _BATCH)
         for host in ORIGINS:
-            self.start(host, "edge", *_EDGE, "origin", f"--bind={host.address}:80", "--exit-with-parent")
+            self.start(host, "edge", *edge_command("origin", f"--bind={host.address}:80"))
         shutil.copy(DESCRIPTION, self.description)
         self.issue_certificate()
         await asyncio.gather(build_wheels(self.folder), self.init())

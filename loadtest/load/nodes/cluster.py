@@ -5,7 +5,6 @@ All nodes have the same public port, as pods have, so that players can clone ste
 
 import math
 import shutil
-import sys
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
@@ -15,6 +14,7 @@ from typing import NamedTuple
 
 from edge.config import Source, load
 from edge.demo.cities import CITIES, City
+from edge.demo.processes import edge_command
 from edge.demo.reserved_ports import reserve_port, reserve_ports
 from edge.model import ConfigError
 from edge.nginx.config import render
@@ -116,7 +116,7 @@ def run_cluster(
 def run_origin() -> Iterator[Origin]:
     """Run `edge origin`."""
     port = reserve_port()
-    command = (sys.executable, "-m", "edge", "origin", "--bind", f"127.0.0.1:{port}", "--exit-with-parent")
+    command = edge_command("origin", "--bind", f"127.0.0.1:{port}")
     with Program(*command) as program:
         yield Origin(f"http://127.0.0.1:{port}", program)
 
@@ -188,7 +188,7 @@ def _run_node(values: Mapping[str, str], folder: Path, stack: ExitStack) -> Node
     if values.get("cache.backend") == "nginx":
         programs.append(stack.enter_context(run_nginx(render(load(Source.flags(values))), folder)))
     flags = [f"--{name.replace('.', '-').replace('_', '-')}={value}" for name, value in values.items()]
-    command = (sys.executable, "-m", "edge", "run", *flags, "--exit-with-parent")
+    command = edge_command("run", *flags)
     programs.append(stack.enter_context(Program(*command)))
     scheme = "https" if values.get("public.tls_cert_file") else "http"
     public_url, admin_url = f"{scheme}://{values['public.bind']}", f"http://{values['admin.bind']}"

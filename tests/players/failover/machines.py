@@ -13,6 +13,7 @@ import aiohttp
 from aiohttp import web
 
 from certificates import Authority
+from edge.demo.processes import edge_command
 from loadtest.load.nodes.network import Host, run_network
 from loadtest.load.nodes.program import Program
 from players.failover.origin import LiveOrigin
@@ -81,7 +82,7 @@ class DataCentre:
                 flags += [f"--nginx-folder={folder}", "--nginx-user=root", "--nginx-workers=1"]
                 flags += ["--nginx-disk-high=0.99", "--nginx-max-bytes=256MiB"]
                 self.start(machine, "nginx", sys.executable, "-m", "edge", "nginx", *flags)
-            self.start(machine, "edge", sys.executable, "-m", "edge", "run", *flags, "--exit-with-parent")
+            self.start(machine, "edge", *edge_command("run", *flags))
 
     async def start_haproxy(self, machine, program="haproxy"):
         """Start HAProxy in front of all nodes."""
