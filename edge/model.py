@@ -6,6 +6,7 @@ Imports nothing else of `edge`. Does no IO and has no clock or randomness.
 import functools
 import ipaddress
 import re
+from collections.abc import Sequence
 from enum import IntEnum
 from typing import Annotated, NamedTuple, Self
 
@@ -128,6 +129,12 @@ def host_of(url: str) -> str:
     """The host in the URL of a server, in lower case and without brackets; empty if it is no such URL."""
     match = _HTTP_URL.fullmatch(url)
     return match["host"].strip("[].").lower() if match else ""
+
+
+def shorten_names(names: Sequence[str], names_max: int = 5) -> str:
+    """The first names of a list for a message, such as "agra, pune and 7 more"."""
+    more = f" and {len(names) - names_max} more" if len(names) > names_max else ""
+    return ", ".join(names[:names_max]) + more
 
 
 @functools.lru_cache(maxsize=16_384)

@@ -18,7 +18,7 @@ from edge.cli.follow import STREAM_TIMEOUT, EventFollower
 from edge.cli.output import clock, make_console, plain_table, print_json
 from edge.cli.service import run_service, until_stopped
 from edge.decide.orders.table import MOVES, REROUTES, RESTARTS
-from edge.model import ConfigError
+from edge.model import ConfigError, shorten_names
 from edge.net.text import printable
 
 WAIT_S = 2.0  # for all members to apply an event
@@ -257,15 +257,10 @@ def _problems(event_data: dict[str, Any]) -> Iterator[str]:
     if origin := event_data.get("replaced_at"):
         yield f"a later command at {origin} has replaced this one"
     elif missing := event_data["missing"]:
-        yield f"not confirmed yet: {_shorten(missing)}; they apply it as soon as they receive it"
+        yield f"not confirmed yet: {shorten_names(missing, _NAMES_MAX)}; they apply it as soon as they receive it"
     if unreachable := event_data.get("unreachable"):
         risk = "may still serve it" if event_data["kind"] == "purge" else "may not know it"
-        yield f"unreachable: {_shorten(unreachable)}; a node that still runs {risk}"
-
-
-def _shorten(names: list[str]) -> str:
-    more = f" and {len(names) - _NAMES_MAX} more" if len(names) > _NAMES_MAX else ""
-    return ", ".join(names[:_NAMES_MAX]) + more
+        yield f"unreachable: {shorten_names(unreachable, _NAMES_MAX)}; a node that still runs {risk}"
 
 
 def print_event(event_data: dict[str, Any], output: str) -> None:

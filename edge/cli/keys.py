@@ -8,8 +8,8 @@ from edge.cli.client import node_options, poll, request
 from edge.cli.ending import fail
 from edge.cli.events import ORDER_WAIT_S, describe_progress, wait_until_applied
 from edge.cli.examples import examples
-from edge.cli.output import make_console, plain_table, print_json, shorten_names
-from edge.model import ConfigError
+from edge.cli.output import make_console, plain_table, print_json
+from edge.model import ConfigError, shorten_names
 from edge.wire.keys import parse_key
 
 _PATH = "/v1/keys"

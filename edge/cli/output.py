@@ -13,7 +13,6 @@ from edge.net.text import printable
 
 STYLES = {"alive": "green", "suspect": "yellow", "unreachable": "red", "left": "dim"}  # of a member's status
 _FILE_WIDTH = 200  # columns, if the output is a file; every line fits, since names are bounded
-_NAMES_MAX = 5
 _TEXT_WIDTH_MIN = 12  # columns that a wrapped text gets at least
 
 
@@ -90,9 +89,3 @@ def clock(at: float) -> str:
 def date_and_clock(at: float) -> str:
     """Local date and time, such as 2026-11-21 19:30:00, of seconds since 1970."""
     return time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(at))
-
-
-def shorten_names(names: list[str]) -> str:
-    """The first names, and how many more there are."""
-    more = f" and {len(names) - _NAMES_MAX} more" if len(names) > _NAMES_MAX else ""
-    return ", ".join(names[:_NAMES_MAX]) + more

@@ -8,7 +8,8 @@ import click
 from edge.cli.client import node_options, poll, request
 from edge.cli.ending import fail
 from edge.cli.examples import examples
-from edge.cli.output import make_console, plain_table, print_json, shorten_names
+from edge.cli.output import make_console, plain_table, print_json
+from edge.model import shorten_names
 from edge.net.text import printable
 from edge.public.signing.key_edits import public_keys
 from edge.public.signing.keys import read_keys_file

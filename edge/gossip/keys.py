@@ -21,7 +21,7 @@ from edge.gossip.event_queue import Emit
 from edge.gossip.identity import Identity
 from edge.gossip.members import MemberTable
 from edge.gossip.timers import Timer, Timers
-from edge.model import Address, Member, Status, first_version
+from edge.model import Address, Member, Status, first_version, shorten_names
 from edge.state.bounded import BoundedDict
 from edge.wire.compress import default_compressor
 from edge.wire.errors import Drop
@@ -171,13 +171,13 @@ class Keys:
         primary = key_id(self.target.keys[0])
         reasons = []
         if primary != self._ids[0] and (names := self.members_without(primary)):
-            reasons.append(f"to encrypt with key {primary:02x}: {_shorten(names)} must have it first")
+            reasons.append(f"to encrypt with key {primary:02x}: {shorten_names(names)} must have it first")
         for key in self._removable():
             if key == self._ids[0]:
                 reasons.append(f"to remove key {key:02x}: this node still encrypts with it")
             elif names := self.members_needing(key):
                 reasons.append(
-                    f"to remove key {key:02x}: {_shorten(names)} must encrypt with another key first"
+                    f"to remove key {key:02x}: {shorten_names(names)} must encrypt with another key first"
                 )
         return "; ".join(reasons)
 
@@ -265,8 +265,3 @@ class Keys:
 
 def _has_primary_in(ids: bytes, remaining: bytes) -> bool:
     return bool(ids) and ids[0] in remaining
-
-
-def _shorten(names: Sequence[str], names_max: int = 5) -> str:
-    more = f" and {len(names) - names_max} more" if len(names) > names_max else ""
-    return ", ".join(names[:names_max]) + more

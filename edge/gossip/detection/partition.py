@@ -14,7 +14,7 @@ from edge.gossip.detection.isolation import RegionIsolation
 from edge.gossip.member_counts import MemberCounts
 from edge.gossip.members import Change, Peer
 from edge.gossip.timers import Timer
-from edge.model import Address, Member, Status
+from edge.model import Address, Member, Status, shorten_names
 from edge.state.view import Partition
 
 _CHECK_DELAY_S = 0.02  # so that changes that arrive together are evaluated together,
@@ -184,7 +184,8 @@ class PartitionDetector:
         self.partition = _build_partition(ident, now, self._reachable(lost), lost, settled=False)
         self.version += 1
         text = (
-            f"partition {ident}: {_count_lost(self.partition)} lost so far: {_shorten(self.partition.lost)}"
+            f"partition {ident}: {_count_lost(self.partition)} lost so far: "
+            f"{shorten_names(self.partition.lost, _NAMES_MAX)}"
         )
         core.emit("partition", core.name, text, now)
 
@@ -197,8 +198,9 @@ class PartitionDetector:
         self.version += 1
         if settled and (not before.settled or after.majority != before.majority):
             side = "majority" if after.majority else "minority"
-            text = f"partition {after.ident}: this node is on the {side} side with {_shorten(after.island)}"
-            text = f"{text}; {_count_lost(after)} lost: {_shorten(after.lost)}"
+            island = shorten_names(after.island, _NAMES_MAX)
+            text = f"partition {after.ident}: this node is on the {side} side with {island}"
+            text = f"{text}; {_count_lost(after)} lost: {shorten_names(after.lost, _NAMES_MAX)}"
             self._core.emit("island", self._core.name, text, now)
 
     def _close(self, lost: list[Member], now: float) -> None:
@@ -211,7 +213,8 @@ class PartitionDetector:
         core.interval.speed_up(now)
         self._grace_until = now + _PROBE_FOR_S
         missing = f"; {len(lost)} still missing" if lost else ""
-        text = f"partition {before.ident} is over after {now - before.since:.1f} s; lost were {_shorten(before.lost)}"
+        names = shorten_names(before.lost, _NAMES_MAX)
+        text = f"partition {before.ident} is over after {now - before.since:.1f} s; lost were {names}"
         core.emit("healed", core.name, text + missing, now)
 
 
@@ -262,9 +265,3 @@ def _count_lost(partition: Partition) -> str:
     """For example "8 members (delhi 3, pune 5)"."""
     zones = ", ".join(f"{zone or 'no zone'} {count}" for zone, count in partition.lost_zones)
     return f"{len(partition.lost)} members ({zones})"
-
-
-def _shorten(names: tuple[str, ...]) -> str:
-    """The first names of a list, for the text of an event."""
-    more = len(names) - _NAMES_MAX
-    return ", ".join(names[:_NAMES_MAX]) + (f" and {more} more" if more > 0 else "")
