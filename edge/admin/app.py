@@ -15,8 +15,7 @@ import msgspec
 import orjson
 from aiohttp import web
 
-from edge.admin.auth import BODY, Authorizer, rule_of
-from edge.admin.cors import preflight
+from edge.admin.auth import BODY, Authorizer, preflight, rule_of
 from edge.admin.event_stream import EVENTS_MAX, EventHistory, EventStream
 from edge.admin.events import Accept, create_event_response
 from edge.admin.keys import KeysApi

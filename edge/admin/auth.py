@@ -35,6 +35,11 @@ _ANONYMOUS = Caller("anyone", Role.OPERATE)  # without configured tokens
 _PATH_MAX = 256  # characters of a path in logs
 _BEARER = "Bearer "
 _READ_METHODS = frozenset(("GET", "HEAD"))
+_PREFLIGHT_HEADERS = {
+    "Access-Control-Allow-Methods": "GET, POST",
+    "Access-Control-Allow-Headers": "Authorization, Content-Type",
+    "Access-Control-Max-Age": "600",
+}
 
 
 @dataclass(slots=True)
@@ -183,6 +188,14 @@ def rule_of(request: web.Request) -> Rule | None:
 def has_logged_in(request: web.BaseRequest) -> bool:
     """Whether an allowed request has a token or a client certificate. A port without either allows all requests."""
     return request.get(_CALLER, _ANONYMOUS) is not _ANONYMOUS
+
+
+def preflight(request: web.Request, page_origins: frozenset[str]) -> web.Response | None:
+    """The response to a CORS preflight request from an allowed page, which cannot carry a token; else None."""
+    is_preflight = request.method == "OPTIONS" and "Access-Control-Request-Method" in request.headers
+    if not is_preflight or request.headers.get("Origin", "") not in page_origins:
+        return None
+    return web.Response(status=204, headers=_PREFLIGHT_HEADERS)
 
 
 def _bearer_token(request: web.BaseRequest) -> bytes:

@@ -4,6 +4,7 @@ It listens on loopback only and checks the Host header against DNS rebinding. It
 the live pages of the demo's nodes or from clients that are no browser.
 """
 
+import random
 import socket
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import Any, Protocol
@@ -12,10 +13,14 @@ import orjson
 from aiohttp import web
 
 from edge.demo.cluster import DemoNode
+from edge.demo.faults import PACKET_LOSS, Faults
+from edge.demo.fill_relay import FillRelay
 from edge.demo.ports import HOST
+from edge.demo.relay import Relay
 from edge.model import Address, ConfigError
 from edge.net.sockets import bind
 
+FAULTS_PATH = "/v1/faults"
 _BODY_MAX_BYTES = 1024
 _CLOSE_S = 0.5
 
@@ -30,6 +35,40 @@ class Controls(Protocol):
 
     def apply_request(self, request: dict[str, Any]) -> None:
         """Change it as a button does. Raises ConfigError for an invalid request."""
+
+
+class FaultController:
+    """The faults of a running demo.
+
+    Args:
+        nodes: the demo's nodes.
+        on_change: called with the new faults after each change.
+        rng: selects the datagrams to drop.
+    """
+
+    def __init__(
+        self, nodes: Sequence[DemoNode], on_change: Callable[[Faults], None], rng: random.Random
+    ) -> None:
+        self.faults = Faults()
+        self.relay = Relay(nodes, lambda: self.faults, rng)
+        self.fill_relay = FillRelay([node.city for node in nodes], lambda: self.faults)
+        self._on_change = on_change
+
+    def to_json(self) -> dict[str, Any]:
+        """The faults, as the buttons of the live page need them."""
+        return {"loss": PACKET_LOSS, "faults": self.faults.to_json()}
+
+    def apply_request(self, request: dict[str, Any]) -> None:
+        """Change a fault as a button does.
+
+        Raises:
+            ConfigError: no such fault.
+        """
+        faults = self.faults.apply_request(request)
+        if faults != self.faults:
+            self.faults = faults
+            self.fill_relay.on_faults()
+            self._on_change(faults)
 
 
 class ControlServer:

@@ -23,10 +23,8 @@ import orjson
 from edge.demo import cluster
 from edge.demo.cities import CITIES, ORIGIN_SITES
 from edge.demo.cluster import DemoNode
-from edge.demo.control import Controls, ControlServer
+from edge.demo.control import FAULTS_PATH, Controls, ControlServer, FaultController
 from edge.demo.encoder import EncoderSwitch
-from edge.demo.fault_controller import PATH as FAULTS
-from edge.demo.fault_controller import FaultController
 from edge.demo.faults import Faults
 from edge.demo.match.controller import PATH as MATCH
 from edge.demo.match.controller import MatchController
@@ -72,7 +70,7 @@ class Demo:
         self._fault_controller = FaultController(self.nodes, self._on_faults, rng)
         self._audience = MatchAudience(settings.viewers, settings.arrive_s)
         self._match_controller = MatchController(self.nodes, self._audience, lambda: self.viewers)
-        controls: dict[str, Controls] = {FAULTS: self._fault_controller}
+        controls: dict[str, Controls] = {FAULTS_PATH: self._fault_controller}
         if settings.viewers:
             controls[MATCH] = self._match_controller
         self._control_server = ControlServer(self.nodes, ports.control, controls)
@@ -178,7 +176,7 @@ class Demo:
             f"--viewers={self._audience.peak}",
             f"--seed={settings.seed}",
             f"--match-url={self._control_server.url}{MATCH}",
-            f"--faults-url={self._control_server.url}{FAULTS}",
+            f"--faults-url={self._control_server.url}{FAULTS_PATH}",
         ]
         for node in self.nodes:
             arguments += [f"--node={node.name}={node.public}", f"--share={node.name}={node.city.share}"]

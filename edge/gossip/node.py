@@ -30,7 +30,6 @@ from edge.gossip.detection.reconnect import PartitionReconnector
 from edge.gossip.event_queue import EventQueue
 from edge.gossip.events import Events
 from edge.gossip.forgotten import ForgottenMembers
-from edge.gossip.gauges import read_gauges
 from edge.gossip.identity import Identity
 from edge.gossip.joiner import Joiner, SeedState
 from edge.gossip.keys import Keys
@@ -429,8 +428,14 @@ class GossipNode:
         return self.keys.decryptor.sessions
 
     def state_figures(self) -> dict[str, float]:
-        """Return present values for metrics."""
-        return read_gauges(self._core, self._events, self._now)
+        """Return present values by the names that `edge.metrics.cluster` uses."""
+        return {
+            "durable_events": len(self._events.events()),
+            "durable_dropped": self._events.dropped,
+            "limited": self._core.rate_limiter.limited,
+            "quality_ratio": self._core.interval.quality,
+            "tick_seconds": self._core.intervals(self._now).tick_s,
+        }
 
     @property
     def replays(self) -> int:

@@ -6,8 +6,7 @@ import pytest
 
 from edge.demo.cities import CITIES
 from edge.demo.cluster import DemoNode
-from edge.demo.control import ControlServer
-from edge.demo.fault_controller import PATH, FaultController
+from edge.demo.control import FAULTS_PATH, ControlServer, FaultController
 from edge.demo.faults import Faults
 from edge.demo.ports import choose_ports
 
@@ -22,8 +21,8 @@ class Control:
         self.nodes = tuple(map(DemoNode, CITIES, ports.cities, strict=False))
         self.changes = []  # faults after each change
         faults = FaultController(self.nodes, self.changes.append, random.Random(1))
-        self.server = ControlServer(self.nodes, ports.control, {PATH: faults})
-        self.url = self.server.url + PATH
+        self.server = ControlServer(self.nodes, ports.control, {FAULTS_PATH: faults})
+        self.url = self.server.url + FAULTS_PATH
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ import pytest
 
 from edge.demo.cities import CITIES
 from edge.demo.cluster import DemoNode
-from edge.demo.fault_controller import FaultController
+from edge.demo.control import FaultController
 from edge.demo.faults import PACKET_LOSS, Faults
 from edge.demo.ports import HOST, choose_ports
 from edge.model import Address

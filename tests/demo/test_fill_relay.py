@@ -10,7 +10,7 @@ from cache.tap import Tap
 from edge.cache.settings import CacheSettings
 from edge.demo.cities import CITIES
 from edge.demo.cluster import DemoNode
-from edge.demo.fault_controller import FaultController
+from edge.demo.control import FaultController
 from edge.demo.ports import choose_ports
 from edge.http.body import BrokenBodyError
 from wait import until

@@ -10,8 +10,7 @@ from aiohttp import web
 
 from demo.test_viewers import StreamServer
 from edge.demo.audience import run_viewers
-from edge.demo.control import ControlServer
-from edge.demo.fault_controller import PATH, FaultController
+from edge.demo.control import FAULTS_PATH, ControlServer, FaultController
 from edge.demo.providers import places_table
 from edge.demo.reserved_ports import reserve_port
 from edge.demo.viewers import ViewerSettings
@@ -44,14 +43,14 @@ async def test_only_the_providers_path_to_its_largest_city_is_thin():
         return slow, json.loads(reports[-1])["stalls"] - before
 
     faults = FaultController((), lambda _: None, random.Random(1))
-    control = ControlServer((), reserve_port(), {PATH: faults})
+    control = ControlServer((), reserve_port(), {FAULTS_PATH: faults})
     servers = {"mumbai": StreamServer(), "pune": StreamServer()}
     for server in servers.values():
         server.app.middlewares.append(count)
     async with servers["mumbai"], servers["pune"]:
         await control.start()
         nodes = tuple((zone, str(server.make_url("")).rstrip("/")) for zone, server in servers.items())
-        settings = ViewerSettings(nodes=nodes, viewers=6, arrive_s=0, faults_url=control.url + PATH)
+        settings = ViewerSettings(nodes=nodes, viewers=6, arrive_s=0, faults_url=control.url + FAULTS_PATH)
         stop = asyncio.Event()
         viewers = asyncio.create_task(run_viewers(settings, stop, reports.append))
         try:
