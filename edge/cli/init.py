@@ -1,4 +1,8 @@
-"""`edge init`: writes the files that a production node or a whole cluster needs."""
+"""`edge init`: writes the files that a production node or a whole cluster needs.
+
+The flags give files that the operator then edits: the settings have comments, and nothing is ever replaced. The files
+of a described cluster (`edge.hosts.folders`) are written anew by each run. Both use `edge.hosts.rendering`.
+"""
 
 import ipaddress
 import os
@@ -23,11 +27,10 @@ from edge.hosts.rendering import (
     SERVICE_STATE,
     SETTINGS,
     SYSCTL,
-    UNIT,
     fill_sample,
     toml_value,
     unit_path,
-    unit_text,
+    unit_texts,
 )
 from edge.model import Address, ConfigError
 from edge.net.key_files import create_key_file, lock_folder, new_gossip_key
@@ -140,10 +143,7 @@ def _init_node(
         Source({"cache.origin": origin}, "--origin"),
         Source.toml(settings, SETTINGS),
     )
-    units = {
-        unit: unit_text(unit, _program(), folder, state)
-        for unit in ((UNIT, NGINX_UNIT) if nginx else (UNIT,))
-    }
+    units = unit_texts(_program(), folder, state, nginx=nginx)
     _write(
         folder,
         {CLUSTER_KEY: f"{new_gossip_key()}\n", **units, SYSCTL: fill_sample(SYSCTL), SETTINGS: settings},
@@ -155,7 +155,7 @@ def _init_node(
         "cache.origin": origin == DEFAULT_ORIGIN,
     }
     _print_next_steps(
-        folder, state, [path for path, is_default in defaults.items() if is_default], nginx=nginx
+        folder, state, list(units), [path for path, is_default in defaults.items() if is_default]
     )
     if domain:
         click.echo(f"\nWhen the name servers run, add these records to the zone above {dns.apex}:")
@@ -238,17 +238,16 @@ def _write_file(path: Path, text: str) -> None:
         raise ConfigError("DIRECTORY", f"{path} belongs to another user", "delete it")
 
 
-def _print_next_steps(folder: Path, state: Path, defaults: list[str], *, nginx: bool) -> None:
+def _print_next_steps(folder: Path, state: Path, units: list[str], defaults: list[str]) -> None:
     """Say what to do, e.g. to set the settings that still have their defaults."""
     directory, settings, sysctl, key = (
         shlex.quote(str(folder / name)) for name in ("", SETTINGS, SYSCTL, CLUSTER_KEY)
     )
-    units = (UNIT, NGINX_UNIT) if nginx else (UNIT,)
     unit_files = shlex.join(str(folder / unit) for unit in units)
     # With its content, which a trial in a terminal has left there.
     chown_state = "" if state == SERVICE_STATE else f"\n     sudo chown -R edge: {shlex.quote(str(state))}"
     terminal = f"edge run --config {settings}"
-    if nginx:
+    if NGINX_UNIT in units:
         terminal = f"edge nginx --config {settings} &\n     {terminal}"
     # The service may write to the folder, so what root will read must leave it first.
     steps = [
@@ -267,7 +266,7 @@ def _print_next_steps(folder: Path, state: Path, defaults: list[str], *, nginx: 
      {terminal}""",
         "Check that every node is alive: edge members",
     ]
-    if nginx:
+    if NGINX_UNIT in units:
         steps.insert(0, "Install nginx 1.22 or later. Its own service, nginx.service, is not needed.")
     if defaults:
         steps.insert(0, f"Set {', '.join(defaults)} in {settings}.")

@@ -19,14 +19,12 @@ from edge.hosts.node_settings import (
     settings_text,
 )
 from edge.hosts.rendering import (
-    NGINX_UNIT,
     SAMPLES,
     SERVICE_STATE,
     SETTINGS,
     SYSCTL,
-    UNIT,
     fill_sample,
-    unit_text,
+    unit_texts,
 )
 from edge.model import Address, ConfigError
 
@@ -86,11 +84,8 @@ def _node_files(cluster: Cluster, settings: Settings, keys: dict[str, bytes], fo
     if places := [f"{network} {zone.name}\n" for zone in cluster.zones for network in zone.networks]:
         files[FOLDER / PLACES] = File("".join(places).encode(), kind="node")
     files[MAIN_FILES[NODE]] = File(settings_text(settings).encode(), NODE, "node")
-    for unit in (UNIT, NGINX_UNIT):
-        files[_UNITS / unit] = File(
-            unit_text(unit, "edge", FOLDER, SERVICE_STATE, config.node.drain_s).encode(), NODE
-        )
-    return files
+    units = unit_texts("edge", FOLDER, SERVICE_STATE, nginx=True, drain_s=config.node.drain_s)
+    return files | {_UNITS / name: File(text.encode(), NODE) for name, text in units.items()}
 
 
 def _with_named_files(settings: Settings, folder: Path) -> tuple[Settings, Files]:

@@ -20,17 +20,19 @@ def fill_sample(sample: str, **values: str) -> str:
     return Template((SAMPLES / sample).read_text("utf-8")).substitute(values)
 
 
-def unit_text(unit: str, program: str, folder: Path, state: Path, drain_s: float = 0.0) -> str:
-    """A systemd unit, which runs `program` with the settings in `folder`."""
-    return fill_sample(
-        unit,
-        edge=program,
-        config=unit_path(folder / SETTINGS),
-        directory=unit_path(folder),
-        state=unit_path(state),
-        stop_s=str(_STOP_S + math.ceil(2 * drain_s)),
-        sandbox=fill_sample("sandbox.conf").rstrip(),
-    )
+def unit_texts(
+    program: str, folder: Path, state: Path, *, nginx: bool, drain_s: float = 0.0
+) -> dict[str, str]:
+    """The systemd units of a node by their names. They run `program` with the settings in `folder`."""
+    values = {
+        "edge": program,
+        "config": unit_path(folder / SETTINGS),
+        "directory": unit_path(folder),
+        "state": unit_path(state),
+        "stop_s": str(_STOP_S + math.ceil(2 * drain_s)),
+        "sandbox": fill_sample("sandbox.conf").rstrip(),
+    }
+    return {unit: fill_sample(unit, **values) for unit in ((UNIT, NGINX_UNIT) if nginx else (UNIT,))}
 
 
 def unit_path(path: Path) -> str:
