@@ -59,7 +59,7 @@ from edge.report.draft import Draft
 from edge.report.records import Span
 from edge.state.orders.revocations import Revocations
 from edge.state.overload.traffic import Traffic
-from gossip.test_node import Bench
+from gossip.bench import Bench
 
 
 def authorizer(token="", **settings):

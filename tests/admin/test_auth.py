@@ -5,7 +5,7 @@ import logging
 import orjson
 import pytest
 
-from admin.test_admin import Site
+from admin.site import Site
 from edge.admin.routes import RULES
 from edge.admin.tokens import Role
 

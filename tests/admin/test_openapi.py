@@ -1,7 +1,7 @@
 import msgspec
 import pytest
 
-from admin.test_admin import Site
+from admin.site import Site
 from edge.admin.openapi import document
 from edge.admin.routes import RULES
 

@@ -13,7 +13,7 @@ from cache.fake_origin import ENDED_PLAYLIST, PLAYLIST, SEGMENT
 from edge.admin.app import AdminApi
 from edge.admin.play import REQUESTS_MAX, TIMEOUT_S, PlayRelay
 from edge.config import TOKEN_FIELD
-from gossip.test_node import Bench
+from gossip.bench import Bench
 from http_client import Viewer
 from needs import needs
 from nginx.site import Site

@@ -16,7 +16,7 @@ from multidict import CIMultiDict
 
 from cache.disk_world import DiskWorld, recorded, written
 from cache.fake_origin import Clock, PretendOrigin, ask, body_of
-from cache.test_purge_law import KEYS, PURGES, is_stale, tags_at
+from cache.purge_model import KEYS, PURGES, is_stale, tags_at
 from edge.cache.purge import Purge, matches
 from edge.cache.upstream.fetch import Failure, UpstreamError, UpstreamResponse
 

@@ -5,9 +5,9 @@ from contextlib import asynccontextmanager
 
 import pytest
 
+from cache.broken_bodies import BODY, Parts
 from cache.fake_origin import ENDED_PLAYLIST, MEDIA_PLAYLIST, PLAYLIST, SEGMENT, ask, edge_cache, read
 from cache.tap import Tap
-from cache.test_streaming_resumed import BODY, Parts
 from edge.cache.collapse import priority_of
 from edge.cache.shared_limit import Priority
 from edge.cache.upstream.fetch import Fetch

@@ -13,20 +13,12 @@ from hypothesis import strategies as st
 from multidict import CIMultiDict
 
 from cache.fake_origin import Clock, ask, create_cache, read
+from cache.purge_model import KEYS, PURGES, is_stale, tags_at
 from edge.cache.purge import Purge, matches
 from edge.cache.settings import CacheSettings
 from edge.cache.upstream.fetch import Failure, UpstreamError, UpstreamResponse
 from edge.http.body import ArrivingBody, BrokenBodyError
 
-KEYS = ["/a/1.m4s", "/a/1.m4s?n=1", "/b/2.m4s"]
-TAGS = [(), ("x",), ("y",), ("x", "y")]
-PURGES = st.one_of(
-    st.builds(Purge, st.just("url"), st.sampled_from(["/a/1.m4s", "/a/1.m4s?n=1", "/b/2.m4s"])),
-    st.builds(
-        Purge, st.just("prefix"), st.sampled_from(["/", "/a", "/b/", "/ except /a,/b/", "/b except /b/"])
-    ),
-    st.builds(Purge, st.just("tag"), st.sampled_from("xy")),
-)
 ASKS = st.tuples(st.just("ask"), st.sampled_from(KEYS))
 # 100: the header at once, the body with a later answer.
 ANSWERS = st.tuples(st.just("answer"), st.sampled_from([200, 200, 100, 100, 304, 502]), st.integers(0, 5))
@@ -74,11 +66,6 @@ class SlowOrigin:
     def answer(self, status, which):
         if self.pending:
             self.pending.pop(which % len(self.pending)).set_result(status)
-
-
-def tags_at(key, number):
-    """The tags of a response, which differ between versions."""
-    return TAGS[(len(key) + number) % len(TAGS)]
 
 
 @dataclass
@@ -136,12 +123,6 @@ class World:
         number = int(body)
         purged = any(matches(one, key, tags_at(key, number)) for one in self.purges[number:asked])
         assert not purged or (self.soft and is_stale(answer)), f"{key} of {number} was given at {asked}"
-
-
-def is_stale(answer):
-    """Whether Cache-Status says that a response is stale."""
-    status = answer.headers["Cache-Status"]
-    return "detail=" in status or int(status.partition("ttl=")[2] or 1) <= 0
 
 
 @pytest.mark.parametrize("soft", [False, True])

@@ -10,9 +10,9 @@ from aiohttp import web
 from edge.config.cache import DEFAULT_ORIGIN
 from edge.nginx.workers.leases import MOMENT_S
 from encoders.conftest import origins_of, packagers, watch  # noqa: F401
+from encoders.half_written import KEPT, PAGE, listing
+from encoders.moves import FAULTS
 from encoders.packager import SEGMENT_S, Encoder, mpd_of
-from encoders.test_half_written import KEPT, PAGE, listing
-from encoders.test_moves import FAULTS
 from wait import until
 
 pytestmark = pytest.mark.parametrize("layout", ["one", "two equal", "two ranked"])

@@ -16,7 +16,7 @@ from conformance.zone import started_zone
 from edge.model import ConfigError
 from http_client import fetch, metric_value
 from needs import needs
-from nginx.test_tls import create_site
+from nginx.tls import create_site
 from wait import until
 
 

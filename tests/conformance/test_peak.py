@@ -9,6 +9,7 @@ from functools import partial
 import pytest
 
 from conformance.conftest import BACKENDS
+from conformance.peak import SETTINGS, MockAudience
 from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
 from edge.state.overload.traffic import Served
@@ -23,8 +24,6 @@ MPD = b"""<MPD type="dynamic" minimumUpdatePeriod="PT2S"><Period start="PT0S">
 <Representation bandwidth="2936000"/></AdaptationSet>
 <AdaptationSet contentType="audio"><Representation bandwidth="64000"/></AdaptationSet>
 </Period></MPD>"""
-# For 10 viewers at the highest bitrate, and 88 at the lowest.
-SETTINGS = {"admission__kbps": "32100", "monsoon__smoothing_s": "0.5"}
 _SESSIONS = itertools.count()
 
 
@@ -32,29 +31,6 @@ _SESSIONS = itertools.count()
 def _stream(origin):
     origin.serve(MAIN, MULTIVARIANT, HLS)
     origin.serve(DASH, MPD, {"Cache-Control": "no-cache"})
-
-
-class MockAudience:
-    """Stands for the viewers of a node, who play the highest rendition unless there is a cap."""
-
-    def __init__(self, subject, monkeypatch):
-        self.viewers = 0
-        self.node = subject.node
-        self.overload = subject.node.serving.overload
-        served = self.node.traffic.served
-        monkeypatch.setattr(self.node.traffic, "viewer_count", lambda _: self.viewers)
-        monkeypatch.setattr(self.node.traffic, "served", lambda now: served(now)._replace(kbps=self.kbps))
-
-    async def grow_to(self, viewers):
-        self.viewers = viewers
-        await until(
-            lambda: (self.overload.judge.load.streams, self.overload.judge.load.capacity_max) == (viewers, 88)
-        )
-        await asyncio.sleep(1)  # earlier leases end
-
-    @property
-    def kbps(self):
-        return self.viewers * (300 if self.overload.policy.cap_kbps else 3000)
 
 
 async def begin(subject, target=MAIN):

@@ -10,8 +10,7 @@ from conformance.conftest import BACKENDS
 from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
 from edge.decide.overload.judge import Strain
-from nginx.site import reported, viewers_of
-from nginx.test_faults import signing
+from nginx.site import reported, signing, viewers_of
 from public.signing.signer import Signer
 from public.test_admission import HLS, MAIN
 from wait import until

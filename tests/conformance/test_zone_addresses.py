@@ -17,9 +17,9 @@ from yarl import URL
 from cache.fake_origin import SEGMENT
 from cluster import reserve_address
 from conformance.conftest import BACKENDS, started
+from conformance.peak import SETTINGS as PEAK
+from conformance.peak import MockAudience
 from conformance.proxies import SpreadingProxy
-from conformance.test_peak import SETTINGS as PEAK
-from conformance.test_peak import MockAudience
 from edge.config import TOKEN_FIELD
 from edge.decide.routing.zone_address import address_name
 from http_client import fetch

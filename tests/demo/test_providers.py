@@ -8,7 +8,7 @@ from collections import Counter
 
 from aiohttp import web
 
-from demo.test_viewers import StreamServer
+from demo.stream_server import StreamServer
 from edge.demo.audience import run_viewers
 from edge.demo.control import FAULTS_PATH, ControlServer, FaultController
 from edge.demo.providers import places_table

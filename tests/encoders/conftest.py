@@ -17,6 +17,8 @@ from nginx.mock_nginx import run_mock_nginx
 from nginx.site import nodes_for_viewers
 from wait import until
 
+with_workers = pytest.mark.parametrize("workers", [3])  # in place of the fixture
+
 
 @pytest.fixture
 async def packagers():

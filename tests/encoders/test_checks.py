@@ -8,8 +8,7 @@ from aiohttp import web
 
 from doctor.streams import findings, has
 from encoders.conftest import origins_of
-from encoders.test_moves import FAULTS
-from encoders.test_random_faults import STREAMS
+from encoders.moves import FAULTS, STREAMS
 from http_client import fetch
 from programs import run_edge
 

@@ -7,19 +7,13 @@ from aiohttp import web
 
 from cache.fake_origin import ask, body_of, edge_cache
 from encoders.conftest import origins_of
+from encoders.half_written import KEPT, PAGE, listing
 from encoders.packager import Encoder, mpd_of
 from http_client import fetch
 from wait import until
 
 HLS = b'#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXT-X-MAP:URI="init.mp4"\n#EXTINF:2,\n10.m4s\n#EXTINF:2,\n11.m4s\n'
 MAIN = b'#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=1,CODECS="avc1"\nlow/index.m3u8\n'
-PAGE = b"<!DOCTYPE html>\n<html><body>Service unavailable</body></html>"
-KEPT = {"Cache-Control": "max-age=600"}
-
-
-def listing(last):
-    lines = "".join(f"#EXTINF:2,\n{number}.m4s\n" for number in range(last - 2, last + 1))
-    return f"#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXT-X-MEDIA-SEQUENCE:{last - 2}\n{lines}".encode()
 
 
 @pytest.mark.parametrize("path", ["/live/index.m3u8", "/live/main.mpd", "/live/Manifest"])

@@ -6,9 +6,9 @@ import pytest
 
 from edge.decide.origins.moves import MOVE_TTL_S
 from edge.decide.origins.playlist_watch import RETURN_S
-from encoders.conftest import origins_of
+from encoders.conftest import origins_of, with_workers
+from encoders.moves import moves_of
 from encoders.packager import SEGMENT_S
-from encoders.test_moves import moves_of
 from http_client import fetch
 
 KINDS = ("hls-day", "hls-gaps", "hls-demand", "ll-demand", "dash-template", "dash-periods")
@@ -144,3 +144,8 @@ async def test_a_listed_segment_comes_from_a_backup_that_nobody_has_opened(start
     newest = (await fetch(http, f"{folder}/low/index.m3u8")).body.split()[-1].decode()
     packagers[0].encoders["hls-demand"].status = 404
     assert (await fetch(http, f"{folder}/low/{newest}")).body == b"b"
+
+
+@with_workers
+async def test_a_stream_stays_away_if_another_worker_has_missed_its_segments(start_zones, packagers, watch):
+    await test_viewers_go_on_from_an_aligned_backup_and_return(start_zones, packagers, watch, "dash-template")

@@ -6,11 +6,11 @@ import time
 
 import pytest
 
-from edge.decide.orders.table import MOVES
 from edge.decide.origins.moves import MOVE_TTL_S
 from edge.decide.origins.playlist_watch import GIVE_UP_TARGETS, RETURN_S
 from edge.decide.rendezvous import rank_nodes
-from encoders.conftest import origins_of
+from encoders.conftest import origins_of, with_workers
+from encoders.moves import FAULTS, WAIT_MAX_S, announced, moves_of
 from encoders.packager import RENDITIONS, SEGMENT_S, iso
 from http_client import fetch
 from programs import run_edge
@@ -19,23 +19,6 @@ from wait import PATIENCE_S, until
 GIVE_UP_S = GIVE_UP_TARGETS * SEGMENT_S
 MOVED_S = GIVE_UP_S + 1.5 * SEGMENT_S  # to a backup that is not aligned
 FORMATS = ("hls", "ll", "dash")
-# Players begin three segments or parts behind the end, and the time to their next reload is part of the wait.
-WAIT_MAX_S = {"hls": 2.5 * SEGMENT_S, "dash": 2.5 * SEGMENT_S, "ll": 1.5}
-FAULTS = {
-    "frozen": lambda encoder: encoder.freeze(),
-    "gone": lambda encoder: setattr(encoder, "status", 404),
-    "failing": lambda encoder: setattr(encoder, "status", 503),
-    "ended": lambda encoder: encoder.end(),
-    "restarted": lambda encoder: encoder.restart(),
-}
-
-
-def moves_of(node):
-    return {one["stream"]: one["moved_to"] for one in node.streams.status()}
-
-
-def announced(node):
-    return [one for one in node.gossip.durables() if MOVES.holds(one)]
 
 
 @pytest.mark.nightly(but=["hls", "frozen"])
@@ -686,3 +669,16 @@ async def test_no_second_request_overtakes_a_node_that_checks_the_backup(start_z
     primary.encoders["hls"].freeze()
     await asyncio.sleep(SEGMENT_S + 0.01)
     assert (await fetch(http, asking.member.public + path)).body != before.body
+
+
+@pytest.mark.nightly(but="hls")
+@pytest.mark.parametrize("stream", FORMATS)
+@with_workers
+async def test_viewers_go_on_from_the_backup_with_workers(start_zones, packagers, watch, http, stream):
+    await test_viewers_go_on_from_the_backup(start_zones, packagers, watch, http, stream, "frozen")
+
+
+@pytest.mark.nightly
+@with_workers
+async def test_one_failing_stream_does_not_pause_the_origin_in_its_worker(start_zones, packagers, watch):
+    await test_a_stream_that_stops_everywhere_stays(start_zones, packagers, watch, "hls", "failing", 0)

@@ -9,20 +9,10 @@ import time
 import pytest
 
 from edge.decide.origins.playlist_watch import CHECK_MAX_S
-from encoders.conftest import origins_of
+from encoders.conftest import origins_of, with_workers
+from encoders.moves import STREAMS
 from encoders.packager import RENDITIONS, SEGMENT_S
 
-STREAMS = (
-    "hls",
-    "dash",
-    "ll",
-    "hls-day",
-    "hls-gaps",
-    "hls-demand",
-    "ll-demand",
-    "dash-template",
-    "dash-periods",
-)
 RUNS = int(os.environ.get("ORIGIN_FAULT_RUNS", len(STREAMS)))  # `make swarm` makes more
 FIRST_SEED = RUNS * int(os.environ.get("TEST_SEED", "0"))
 STEPS = 10
@@ -91,6 +81,12 @@ async def test_no_request_fails_while_one_origin_has_no_fault(scene):
         history.append((origin.name, change(origin.encoders[stream], rng, kinds), time.time()))
         await asyncio.sleep(rng.uniform(0, 5 * SEGMENT_S))
         assert_undisturbed(viewers, 3 * SEGMENT_S, history)
+
+
+@pytest.mark.nightly
+@with_workers
+async def test_no_request_fails_with_workers_while_one_origin_has_no_fault(scene):
+    await test_no_request_fails_while_one_origin_has_no_fault(scene)
 
 
 @pytest.mark.nightly

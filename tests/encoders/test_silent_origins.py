@@ -5,9 +5,9 @@ import time
 
 import pytest
 
-from encoders.conftest import origins_of
+from encoders.conftest import origins_of, with_workers
+from encoders.moves import WAIT_MAX_S, moves_of
 from encoders.packager import RENDITIONS, SEGMENT_S
-from encoders.test_moves import WAIT_MAX_S, moves_of
 
 
 @pytest.mark.parametrize("zones", [["west"], ["west", "west", "south", "south"]], ids=["node", "cluster"])
@@ -55,3 +55,8 @@ async def test_an_origin_that_is_always_slow_keeps_its_stream(start_zones, packa
     await asyncio.sleep(30)
     viewer.assert_undisturbed()
     assert (set(viewer.sources), backup.requests()) == ({"a"}, 0)
+
+
+@with_workers
+async def test_reloads_wait_only_once_for_a_silent_origin_with_workers(start_zones, packagers, watch):
+    await test_reloads_take_less_than_a_second(start_zones, packagers, watch, ["west"], "hls", 0.3)

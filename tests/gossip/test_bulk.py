@@ -9,29 +9,18 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from edge.config import GossipConfig
-from edge.gossip import GossipNode
 from edge.gossip.bulk import IDLE_S
 from edge.gossip.bulk_server import Verdict
-from edge.gossip.node import Identity
-from edge.model import Address, Durable, EventKind, Status
+from edge.model import Durable, EventKind, Status
 from edge.wire.bulk import batch_payloads, decode_records
-from edge.wire.compress import Compressor
 from edge.wire.errors import DecodeError
-from edge.wire.frame import Encryptor
 from edge.wire.keys import KeyRing
 from edge.wire.messages import Announce, Claim, Ping, encode, join
+from gossip.bulk_messages import RING, SEED, encrypt, member, next_fetch, request, start_node
 from virtual_network import GENERATION, Network, load
 from virtual_network import member as plain_member
 
-SEED = Address("10.0.0.1", 7700)
-RING = KeyRing.insecure("test")
 DAY_S = 86_400
-
-
-def member(name, zone="", status=Status.ALIVE):
-    """A member with an admin port."""
-    record = plain_member(name, zone=zone)
-    return msgspec.structs.replace(record, admin=f"http://10.0.0.{name}:7701", status=status)
 
 
 def purges(count, first=0):
@@ -94,31 +83,6 @@ def start_pair(members=500, events=5000, bulk_from=128, **options):
     former = [member(str(1000 + number), status=Status.LEFT) for number in range(members)]
     add_records(first, former, purges(events))
     return network, first, network.start(member("2"), SEED)
-
-
-def start_node(name, ring=RING, **config):
-    """A node without a network."""
-    session = random.Random(name + repr(ring.keys)).randbytes(8)
-    identity = Identity(member(name), "test", ring, session)
-    return GossipNode(identity, GossipConfig(**{"events_max": 8192} | config), random.Random(name), 0.0)
-
-
-def next_fetch(node, now):
-    node.handle_timer(now)
-    return node.bulk.next()
-
-
-def request(node, peer, now=1.0):
-    """The transfer that a node requests if `peer` has many records."""
-    node.acquaint([peer], 0.0)
-    assert node.bulk.takes(peer.address, now)
-    return next_fetch(node, now + 0.1)
-
-
-def encrypt(*messages, ring=RING, session=b"session9"):
-    return Encryptor(ring, "test", session, Compressor()).encrypt(
-        join([encode(message) for message in messages])
-    )
 
 
 def test_joining_node_fetches_all_records_in_one_transfer():

@@ -13,7 +13,7 @@ from edge.wire.errors import Drop
 from edge.wire.frame import Decryptor
 from edge.wire.keys import KeyRing
 from edge.wire.messages import Ping
-from gossip.test_bulk import RING, SEED, encrypt, member, request, start_node
+from gossip.bulk_messages import RING, SEED, encrypt, member, request, start_node
 
 
 @pytest.fixture

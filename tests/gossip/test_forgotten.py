@@ -5,7 +5,7 @@ import pytest
 from edge.config import GossipConfig
 from edge.model import Address, ConfigError, Durable, EventKind, Status
 from edge.wire.messages import Announce, Claim, EventMessage
-from gossip.test_node import Bench
+from gossip.bench import Bench
 from virtual_network import GENERATION, Network, load, member
 
 SEED = Address("10.0.0.1", 7700)

@@ -3,7 +3,7 @@
 import pytest
 
 from edge.wire.messages import Ack, Announce, Ping
-from gossip.test_node import PEER, Bench
+from gossip.bench import PEER, Bench
 from virtual_network import member
 
 

@@ -6,7 +6,7 @@ import pytest
 from edge.gossip.publish import QUALITY_EVERY_S, QUALITY_REPEAT_S
 from edge.model import PLACES_TOLD, PlaceHealth, PlaceQuality, ViewerHealth, first_version
 from edge.wire.messages import Announce, LoadRow, Loads, QualityRow, encode
-from gossip.test_node import Bench
+from gossip.bench import Bench
 from virtual_network import GENERATION, Network, load, member
 
 

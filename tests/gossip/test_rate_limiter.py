@@ -3,7 +3,7 @@ from edge.gossip.rate_limiter import RateLimiter
 from edge.model import Address
 from edge.wire.errors import Drop
 from edge.wire.messages import Announce, LoadRow, Loads
-from gossip.test_node import Bench
+from gossip.bench import Bench
 from virtual_network import GENERATION, load, member
 
 SENDER, OTHER = Address("10.0.0.2", 7700), Address("10.0.0.3", 7700)

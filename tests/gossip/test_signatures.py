@@ -10,7 +10,7 @@ from edge.gossip.trust.signatures import FAILURES_MAX, PIN_S, Refusal, Signing
 from edge.model import KEY_BYTES, SIGNATURE_BYTES, Address, Status
 from edge.wire.messages import Ack, Announce, Claim, Ping, RecordRequest
 from edge.wire.signatures import Signer, has_valid_signature
-from gossip.test_node import Bench
+from gossip.bench import Bench
 from virtual_network import GENERATION, Network, member
 
 OTHER_URL = "http://10.9.9.9:7780"

@@ -10,7 +10,7 @@ from edge.gossip.trust.reputation import Fault
 from edge.model import HotSegment, Status
 from edge.wire.errors import Drop
 from edge.wire.messages import Announce, Claim, LoadRow, Loads, PeerScore, TopRow, Tops, decode, encode
-from gossip.test_node import PEER, Bench
+from gossip.bench import PEER, Bench
 from virtual_network import GENERATION, Network, load, member
 
 LIAR, OTHER, WITNESS = member("2"), member("3"), member("4")

@@ -24,6 +24,7 @@ _METRICS = """
 import urllib.request
 print(urllib.request.urlopen("http://localhost:7701/metrics", timeout=5).read().decode())
 """
+SECRET_S = 180.0  # the kubelet updates a changed Secret after its sync period and cache lifetime
 
 
 @dataclass(frozen=True)
@@ -224,3 +225,18 @@ class Namespaces:
         if not os.environ.get("E2E_KEEP"):
             self.names.remove(name)
             kubectl("delete", "namespace", name, "--wait=false", timeout_s=180)
+
+
+def pods_wanted(release):
+    (one,) = get("statefulset", "-n", release.namespace, "-l", release.selector)
+    return one["spec"]["replicas"]
+
+
+def scale(release, count):
+    """Change the number of pods as an autoscaler does."""
+    kubectl("scale", "statefulset", release.fullname, "-n", release.namespace, f"--replicas={count}")
+
+
+def run_helm_test(release):
+    output = release.helm("test", "--timeout", "180s")
+    assert output.count("Phase:          Succeeded") == 3, output

@@ -6,8 +6,8 @@ import pytest
 
 from helm.render import merged, render
 from kube.clients import ORIGIN_URL, Observer, Viewers, origin_of
-from kube.commands import apply, get, kubectl, until
-from kube.releases import SMALL, Release
+from kube.commands import apply, until
+from kube.releases import SMALL, Release, pods_wanted, scale
 
 MIN, MAX = 2, 5
 FIRST, MORE, GROUPS = 10, 70, 6  # viewers
@@ -60,16 +60,6 @@ def test_pods_follow_the_viewers(new_namespace, note):
     until(lambda: observer.agreed(names), 30, "the remaining nodes agree")
     assert not any(totals.stalls or totals.failures for totals in played)
     assert not observer.suspicions(began)
-
-
-def pods_wanted(release):
-    (one,) = get("statefulset", "-n", release.namespace, "-l", release.selector)
-    return one["spec"]["replicas"]
-
-
-def scale(release, count):
-    """Change the number of pods as an autoscaler does."""
-    kubectl("scale", "statefulset", release.fullname, "-n", release.namespace, f"--replicas={count}")
 
 
 def test_a_release_that_gets_an_autoscaler_keeps_its_pods(new_namespace):

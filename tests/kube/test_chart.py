@@ -10,8 +10,7 @@ from certificates import Authority
 from edge.wire.keys import KEY_BYTES
 from helm.render import CHART, CI, component_of, documented_values, merged, parse
 from kube.commands import apply, get, helm, kubectl, until
-from kube.releases import Release
-from kube.test_install import run_helm_test
+from kube.releases import Release, run_helm_test
 
 
 @pytest.fixture(scope="module")

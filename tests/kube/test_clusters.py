@@ -17,8 +17,7 @@ from helm.render import merged
 from kube.commands import apply, get, run, until
 from kube.inside.fetch import fetch
 from kube.outside import local_address
-from kube.releases import SMALL, Release
-from kube.test_install import run_helm_test
+from kube.releases import SMALL, Release, run_helm_test
 
 ZONE = "topology.kubernetes.io/zone"
 CAPACITY = 5  # viewers of a pod

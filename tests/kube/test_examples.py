@@ -8,7 +8,7 @@ import pytest
 from kube.commands import CommandError, get, kubectl, until
 from kube.production import FEW_RESOURCES, PODS, UPGRADE, prepared
 from kube.readme import SECTIONS, Reader
-from kube.test_keys import SECRET_S
+from kube.releases import SECRET_S
 
 pytestmark = pytest.mark.timeout(1500)
 

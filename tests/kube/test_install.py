@@ -3,7 +3,7 @@
 from helm.render import merged
 from kube.clients import Viewers, pod_next_to, stop_viewers
 from kube.commands import apply, kubectl, until
-from kube.releases import SMALL, Release
+from kube.releases import SMALL, Release, run_helm_test
 
 
 def test_the_defaults_form_a_cluster_in_a_restricted_namespace(default_install, note):
@@ -20,11 +20,6 @@ def test_nodes_know_their_zones(default_install):
     release, _ = default_install
     zones = {pod.name: release.zone(pod) for pod in release.pods()}
     assert {name: one["zone"] for name, one in release.members("edge-0").items()} == zones
-
-
-def run_helm_test(release):
-    output = release.helm("test", "--timeout", "180s")
-    assert output.count("Phase:          Succeeded") == 3, output
 
 
 def test_helm_test_passes(default_install):

@@ -7,8 +7,7 @@ import time
 
 from edge.wire.keys import KEY_BYTES, key_id
 from kube.commands import kubectl, until
-
-SECRET_S = 180.0  # the kubelet updates a changed Secret after its sync period and cache lifetime
+from kube.releases import SECRET_S
 
 
 def test_a_changed_secret_rotates_the_keys_without_a_restart(live, note):

@@ -9,9 +9,7 @@ import pytest
 from edge.wire.keys import KEY_BYTES
 from helm.render import merged
 from kube.commands import get, kubectl, until
-from kube.releases import SMALL, Release
-from kube.test_autoscaling import pods_wanted, scale
-from kube.test_install import run_helm_test
+from kube.releases import SMALL, Release, pods_wanted, run_helm_test, scale
 from surface.releases import LAST
 
 TWO = merged(SMALL, {"replicas": 2, "nginx": {"enabled": False}})

@@ -7,9 +7,6 @@ import asyncio
 import json
 import math
 import os
-import subprocess
-import urllib.request
-from contextlib import contextmanager
 
 import aiohttp
 import pytest
@@ -19,6 +16,7 @@ from certificates import Authority
 from helm.alerts import alerts
 from helm.render import CHART, merged
 from kube.commands import get, kubectl, until
+from kube.forwarding import READY_S, forwarded, get_json
 from kube.releases import SMALL, Release
 from monitoring.boards import (
     BOARDS,
@@ -32,7 +30,6 @@ from monitoring.boards import (
 from monitoring.prometheus import Prometheus
 
 PULLS_IMAGES = not os.environ.get("E2E_PROMETHEUS_IMAGE")
-READY_S = 120.0
 ATTEMPTS = 30  # rates need two samples, which takes a while on slow machines
 # The release has one node in each zone, no services, no tokens and no other CDN.
 WITHOUT_DATA = ONLY_WITH_FAULTS | ONLY_IN_LARGE_ZONES | ONLY_WITH_DNS | ONLY_WITH_SERVICES | ONLY_WITH_TOKENS
@@ -42,24 +39,6 @@ def enable_monitoring(release):
     """Upgrade without waiting for the pods. `release.upgrade()` removes them again."""
     values = {"demo": {"monitoring": {"enabled": True}}, "monitoring": {"dashboards": {"enabled": True}}}
     release.helm("upgrade", str(CHART), "--reuse-values", "-f", "-", stdin=yaml.safe_dump(values))
-
-
-@contextmanager
-def forwarded(release, component, port):
-    """The local URL of a component once it is ready, as the docs tell users to open it."""
-    name, namespace = f"{release.fullname}-{component}", ("-n", release.namespace)
-    kubectl("rollout", "status", f"deployment/{name}", *namespace, timeout_s=READY_S)
-    command = ["kubectl", "port-forward", f"svc/{name}", f":{port}", "--address=127.0.0.1", *namespace]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
-        try:
-            yield f"http://{process.stdout.readline().split()[2]}"  # Forwarding from ADDRESS -> PORT
-        finally:
-            process.terminate()
-
-
-def get_json(url):
-    with urllib.request.urlopen(url, timeout=30) as response:
-        return json.load(response)
 
 
 def scraped(url):

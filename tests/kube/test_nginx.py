@@ -9,8 +9,7 @@ from certificates import Authority
 from helm.render import merged
 from kube.clients import uris
 from kube.commands import apply, kubectl, until
-from kube.releases import SMALL, Release
-from kube.test_install import run_helm_test
+from kube.releases import SMALL, Release, run_helm_test
 
 VIEWERS = 60
 PLAY_S = 12.0

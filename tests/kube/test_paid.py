@@ -8,8 +8,7 @@ from certificates import Authority
 from edge.state.orders.revocations import subscriber_id
 from helm.render import documented_values, merged
 from kube.commands import kubectl, until
-from kube.releases import SMALL, Release
-from kube.test_install import run_helm_test
+from kube.releases import SMALL, Release, run_helm_test
 from public.signing.signer import Signer
 
 HOST = "live.example.com"

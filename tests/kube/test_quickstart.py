@@ -12,8 +12,8 @@ import pytest
 from helm.render import CHART, merged
 from kube.clients import json_logs
 from kube.commands import get, kubectl, until
+from kube.forwarding import forwarded, get_json
 from kube.releases import READY_S, SMALL, Release, images
-from kube.test_monitoring import forwarded, get_json
 from manifests.machine import Machine
 from trial.prerequisites import ENGINES, engine_problem
 

@@ -51,6 +51,7 @@ FORMATS = {
     "dash-absolute": "manifest",
     "patched": "main.mpd",
 }
+ENTRIES = ("{path}?", "/v1/route?path={quoted}&", "/v1/route{path}?")
 
 
 class Catalogue:

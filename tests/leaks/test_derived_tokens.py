@@ -1,23 +1,18 @@
 """No derived token wider than its source. The tokens are read as the other CDNs document it; none is contacted."""
 
-import base64
-import json
-import re
 from fnmatch import fnmatchcase
-from urllib.parse import parse_qsl, urljoin, urlsplit
+from urllib.parse import urljoin
 from xml.etree import ElementTree
 
-import jwt
 import pytest
 from aiohttp import web
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-from edge.config import TOKEN_FIELD
 from leaks.deployment import HOST, LAYOUTS, SITE, file_at
+from leaks.derived_tokens import CDN, read_token
 from public.signing.signer import Signer
 
-CDN = "https://cdn.example.com"
 KINDS = ("akamai", "cloudfront", "rfc9246")
 PAID = ("/paid/1.ts", "/paid/a/1.ts", "/paid/a/main.m3u8", "/paid/a/hd/1.ts", "/paid/b/1.ts")
 FOLDERS = (
@@ -46,30 +41,6 @@ def cdn_tables(folder, services):
         + ('signing_key_id = "K"\n' * (kind == "cloudfront"))
         for kind, percent in zip(KINDS, (33, 33, 34), strict=True)
     )
-
-
-def claims_of(token):
-    return jwt.decode(token, options={"verify_signature": False})
-
-
-def read_token(url):
-    """Kind, patterns of the allowed paths, and expiry of the token in a URL."""
-    query = urlsplit(url).query
-    if found := re.search(r"hdnts=exp=(\d+)~acl=([^~]*)", query):
-        return "akamai", found[2].split("!"), int(found[1])
-    fields = dict(parse_qsl(query))
-    if "Policy" in fields:
-        [rule] = json.loads(base64.b64decode(fields["Policy"].translate(str.maketrans("-_~", "+=/"))))[
-            "Statement"
-        ]
-        return (
-            "cloudfront",
-            [rule["Resource"].removeprefix(CDN)],
-            rule["Condition"]["DateLessThan"]["AWS:EpochTime"],
-        )
-    claims = claims_of(fields[TOKEN_FIELD])
-    prefix = claims["cdniuc"].removesuffix(".*").replace("\\", "").removeprefix(f"regex:{CDN}")
-    return "rfc9246", [f"{prefix}*"], claims["exp"]
 
 
 def opened_by(patterns):

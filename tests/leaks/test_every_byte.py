@@ -17,7 +17,7 @@ from conformance.proxies import ReverseProxy, SpreadingProxy
 from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
 from edge.public.signing.container import claim_for_prefix
-from leaks.catalogue import FORMATS, Catalogue, play
+from leaks.catalogue import ENTRIES, FORMATS, Catalogue, play
 from leaks.deployment import HOST
 from public.signing.logins import LOGINS
 from public.signing.signer import Signer
@@ -37,7 +37,6 @@ PLAYERS = {  # their header fields, and whether they keep cookies
     "native": ({"X-Playback-Session-Id": "7"}, True),
     "ffmpeg": ({"Range": "bytes=0-", "Accept-Encoding": "identity"}, True),
 }
-ENTRIES = ("{path}?", "/v1/route?path={quoted}&", "/v1/route{path}?")
 
 
 def all_pairs(*features):

@@ -12,7 +12,7 @@ from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
 from edge.net.key_files import new_gossip_key
 from edge.node import joining
-from failover.test_haproxy import Zone
+from failover.zone import Zone
 from http_client import fetch
 from needs import needs
 from nginx.site import Site

@@ -22,9 +22,8 @@ from edge.config import TOKEN_FIELD
 from edge.http.wrapped_tokens import WRAPPED, unwrap
 from edge.model import ConfigError
 from http_client import fetch
-from leaks.catalogue import FORMATS, MPD, PERIOD, Catalogue, play, uris_in
-from leaks.test_derived_tokens import CDN, read_token
-from leaks.test_every_byte import ENTRIES
+from leaks.catalogue import ENTRIES, FORMATS, MPD, PERIOD, Catalogue, play, uris_in
+from leaks.derived_tokens import CDN, read_token
 from public.signing.logins import EscapingAkamai
 from wait import until
 

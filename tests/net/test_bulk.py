@@ -24,7 +24,7 @@ from edge.net.bulk import BulkClient, BulkHandler
 from edge.state.orders.events import TICK_BITS
 from edge.wire.bulk import FRAME_MAX_BYTES, LENGTH
 from edge.wire.keys import KeyRing
-from gossip.test_node import Bench
+from gossip.bench import Bench
 from virtual_network import member
 
 RING = KeyRing((bytes(range(32)),))

@@ -1,3 +1,4 @@
+import asyncio
 import time
 
 import pytest
@@ -5,6 +6,7 @@ import pytest
 from loadtest.load.nodes.network import run_network
 from netns.cluster import ADMIN_PORT, PUBLIC_PORT, HostCluster
 from netns.hosts import HOSTS, ORIGIN, VIEWER_HOSTS
+from netns.viewers import BUFFERED_S, VIEWERS, Viewers, wait_for_new_segments
 
 
 def pytest_runtest_teardown(item, nextitem):
@@ -35,3 +37,18 @@ async def cluster(shared_cluster):
     shared_cluster.since = time.time()
     yield shared_cluster
     shared_cluster.network.reset()
+
+
+@pytest.fixture
+async def viewers(cluster):
+    """Viewers in mumbai, pune and delhi, all playing."""
+    await cluster.start_origin()
+    await cluster.wait_until_clear()
+    viewers = [Viewers(cluster, host, VIEWERS) for host in VIEWER_HOSTS]
+    try:
+        await wait_for_new_segments(viewers)
+        await asyncio.sleep(BUFFERED_S)
+        yield viewers
+    finally:
+        for group in viewers:
+            group.leave()

@@ -13,7 +13,7 @@ from loadtest.load.nodes.network import PROGRAMS
 from needs import needs
 from netns.cluster import PUBLIC_PORT
 from netns.hosts import HOSTS, ORIGIN
-from netns.test_viewers import FAULT_S, viewers  # noqa: F401  (a fixture)
+from netns.viewers import FAULT_S
 from programs import Process
 
 FOR_S = FAULT_S / 2
@@ -31,7 +31,7 @@ def hits(groups, since, until):
     return [one.took_s for one in requests if "; hit" in one.cache_status]
 
 
-async def test_viewers_notice_nothing_of_disruptive_clients(cluster, viewers, speed_limit):  # noqa: F811
+async def test_viewers_notice_nothing_of_disruptive_clients(cluster, viewers, speed_limit):
     quiet_from = time.time()
     await asyncio.sleep(FOR_S / 2)
     disrupted_from = time.time()

@@ -16,7 +16,7 @@ import pytest
 from loadtest.load.nodes.network import PROGRAMS, Host
 from needs import needs
 from netns.hosts import DELHI, HOSTS, MUMBAI, ORIGIN, PUNE
-from netns.test_viewers import FAULT_S, viewers  # noqa: F401  (a fixture)
+from netns.viewers import FAULT_S
 
 QUIET_S = FAULT_S / 4
 AFFECTED_MAX = len(HOSTS) // 3  # nodes at the same time
@@ -108,7 +108,7 @@ def p99_s(requests):
     return statistics.quantiles([request.took_s for request in requests], n=100)[98]
 
 
-async def test_viewers_of_healthy_nodes_notice_no_faults(cluster, viewers, speed_limit):  # noqa: F811
+async def test_viewers_of_healthy_nodes_notice_no_faults(cluster, viewers, speed_limit):
     async def refusals():
         return [await cluster.metric(host, "edge_gossip_refusals_total") for host in HOSTS]
 

@@ -2,7 +2,6 @@
 
 import asyncio
 import logging
-import os
 import time
 from itertools import groupby
 
@@ -11,12 +10,17 @@ import pytest
 from loadtest.load.nodes.network import PROGRAMS
 from needs import needs
 from netns.hosts import HOSTS, MUMBAI, ORIGIN, OUTSIDE_MUMBAI, VIEWER_HOSTS
-from netns.viewers import Viewers, avoidable_failures, longest_pause_s, wrong_headers
+from netns.viewers import (
+    BUFFERED_S,
+    FAULT_S,
+    VIEWERS,
+    avoidable_failures,
+    longest_pause_s,
+    wait_for_new_segments,
+    wrong_headers,
+)
 from wait import until
 
-FAULT_S = float(os.environ.get("NETNS_FAULT_S", "20"))  # the product promises 300; `make swarm` tries longer
-VIEWERS = 9  # in each city
-BUFFERED_S = 4.0  # content that viewers have at the beginning
 STALE_MAX_S = 4.0  # age of a live playlist: a target duration, and a wait for the origin
 MEASURE_S = 4.0
 PAUSE_MAX_S = 12.0  # of one viewer: a wait for the origin, and some seconds until the node is tried again
@@ -26,36 +30,6 @@ OUTSIDE = (*OUTSIDE_MUMBAI, *VIEWER_HOSTS[1:], ORIGIN)
 
 log = logging.getLogger(__name__)  # -o log_cli=true --log-level=INFO shows the figures
 pytestmark = [pytest.mark.nightly, needs(*PROGRAMS), pytest.mark.timeout(420 + FAULT_S)]
-
-
-@pytest.fixture
-async def viewers(cluster):
-    """Viewers in mumbai, pune and delhi, all playing."""
-    await cluster.start_origin()
-    await cluster.wait_until_clear()
-    viewers = [Viewers(cluster, host, VIEWERS) for host in VIEWER_HOSTS]
-    try:
-        await wait_for_new_segments(viewers)
-        await asyncio.sleep(BUFFERED_S)
-        yield viewers
-    finally:
-        for group in viewers:
-            group.leave()
-
-
-async def wait_for_new_segments(viewers):
-    """Wait until every viewer got a segment that was published after now; returns the time that it took, seconds."""
-    begin = time.time()
-
-    def all_have_new_segments():
-        return all(
-            len({request.viewer for request in group.requests(begin) if request.published_at > begin})
-            == VIEWERS
-            for group in viewers
-        )
-
-    await until(all_have_new_segments, every_s=0.5)
-    return time.time() - begin
 
 
 def check_responses(group, since, until_, nodes):

@@ -1,7 +1,9 @@
 """Starts viewers on hosts, and checks the responses that they get."""
 
+import os
 import re
 import sys
+import time
 from collections import Counter
 from email.utils import parsedate_to_datetime
 from itertools import pairwise
@@ -13,7 +15,7 @@ import orjson
 from netns.cluster import PUBLIC_PORT
 from netns.hosts import HOSTS
 from programs import Process
-from wait import PATIENCE_S
+from wait import PATIENCE_S, until
 
 SEGMENT_S = 2.0  # a new segment, and so a new playlist, every two seconds
 MEDIA_FRESH_S, PLAYLIST_FRESH_S = 3600, 1  # by the origin's Cache-Control
@@ -33,6 +35,9 @@ _ORIGIN_UNREACHABLE = (
 )
 _CACHE_STATUS = re.compile(r'"([^"]+)"; (hit; ttl=(-?\d+)|fwd=(stale|uri-miss)((?:; [a-z-]+(?:=\w+)?)*))')
 _NAMES = {host.address: host.name for host in HOSTS}
+FAULT_S = float(os.environ.get("NETNS_FAULT_S", "20"))  # the product promises 300; `make swarm` tries longer
+VIEWERS = 9  # in each city
+BUFFERED_S = 4.0  # content that viewers have at the beginning
 
 
 class Request(NamedTuple):
@@ -218,3 +223,18 @@ def _header_problems(request, first_served_at):
         yield "stale for another reason than an unreachable origin"
     if request.is_stale and not (is_playlist or is_main or request.is_early):
         yield "a fresh object is marked as stale"
+
+
+async def wait_for_new_segments(viewers):
+    """Wait until every viewer got a segment that was published after now; returns the time that it took, seconds."""
+    begin = time.time()
+
+    def all_have_new_segments():
+        return all(
+            len({request.viewer for request in group.requests(begin) if request.published_at > begin})
+            == VIEWERS
+            for group in viewers
+        )
+
+    await until(all_have_new_segments, every_s=0.5)
+    return time.time() - begin

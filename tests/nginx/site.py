@@ -22,9 +22,11 @@ from edge.nginx.launch import nginx_version
 from edge.nginx.modules import for_build
 from edge.nginx.workers.worker import Files, Worker, run_worker
 from http_client import Viewer
+from public.signing.signer import HOST
 from wait import PATIENCE_S, until
 
 TLS_FILES = ("public__tls_cert_file", "public__tls_key_file")
+MPD = b'<MPD type="dynamic" minimumUpdatePeriod="PT2S"><Period id="1"/></MPD>'
 
 
 class Site:
@@ -242,3 +244,11 @@ async def only_file(folder):
 def cached_files(folder):
     """All files in nginx's cache, including partial ones."""
     return [Path(folder) / name for folder, _, names in os.walk(folder / "cache") for name in names]
+
+
+def signing(signer):
+    return {
+        "signing__keys_file": str(signer.file),
+        "signing__required_prefixes": "/live/",
+        "signing__authority": HOST,
+    }

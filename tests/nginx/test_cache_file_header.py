@@ -1,4 +1,3 @@
-import struct
 import time
 
 import pytest
@@ -6,13 +5,7 @@ import pytest
 from edge.nginx import cache_files
 from edge.nginx.cache_file_header import ResponseId, mark_stale, parse_header, parse_response_id, read_header
 from edge.nginx.shared_folder import SharedFolder
-
-HEADERS = b"HTTP/1.1 200 OK\r\nContent-Type: video/mp4\r\nSurrogate-Key: final v240\r\nEdge-Fill: abcd-7-1700000000\r\n"
-
-
-def cache_file(version=5, valid_sec=2_000_000_000, headers=HEADERS, body=b""):
-    start = struct.pack("=Qq", version, valid_sec) + bytes(320)
-    return start + b"\nKEY: /live/7.m4s|||\n" + headers + b"\r\n" + body
+from nginx.cache_files import HEADERS, cache_file
 
 
 def test_header_has_key_tags_and_response_id():

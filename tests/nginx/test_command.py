@@ -13,7 +13,7 @@ import pytest
 
 from cache.fake_origin import SEGMENT
 from needs import needs
-from nginx.test_tls import connect, create_site
+from nginx.tls import connect, create_site
 from programs import Process, run_edge
 from wait import PATIENCE_S, until
 

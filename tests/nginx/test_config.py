@@ -7,23 +7,9 @@ import pytest
 
 from edge.config import Source, load
 from edge.model import ConfigError
-from edge.nginx.config import render
-from edge.nginx.launch import nginx_version
-from edge.nginx.modules import for_build
 from needs import needs
+from nginx.configs import TLS, USED, for_installed_nginx, rendered
 from wait import PATIENCE_S
-
-USED = {"node.name": "pune", "cache.backend": "nginx", "nginx.folder": "/shared"}
-
-
-def rendered(**settings):
-    settings = {name.replace("__", "."): value for name, value in settings.items()}
-    return render(load(Source.flags({**USED, **settings})))
-
-
-def for_installed_nginx(text):
-    version = nginx_version()
-    return for_build(text, version) if version else text
 
 
 @pytest.mark.integration
@@ -58,9 +44,6 @@ def test_nginx_accepts_both_families_at_the_ipv6_wildcard():
     text = rendered(public__bind="[::]:7780", public__advertise="http://pune.example")
     assert "listen [::]:7780 backlog=4096;" in text
     assert "listen 0.0.0.0:7780 backlog=4096;" in text
-
-
-TLS = {"public__tls_cert_file": "/tls.crt", "public__tls_key_file": "/tls.key"}
 
 
 def test_http_3_is_offered_in_addition():

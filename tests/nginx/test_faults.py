@@ -17,8 +17,8 @@ from edge.nginx import access_log
 from edge.nginx.config import render
 from needs import needs
 from nginx.conftest import MEDIA
-from nginx.site import Site, backend, cached_files, reported, workers_know_of_full_volume
-from public.signing.signer import HOST, Signer
+from nginx.site import Site, backend, cached_files, reported, signing, workers_know_of_full_volume
+from public.signing.signer import Signer
 from volumes import fill_up, small_volume
 from wait import until
 
@@ -39,14 +39,6 @@ async def started(site, running, **how):
         yield await site.start_node(running)
     finally:
         await site.stop_nginx()
-
-
-def signing(signer):
-    return {
-        "signing__keys_file": str(signer.file),
-        "signing__required_prefixes": "/live/",
-        "signing__authority": HOST,
-    }
 
 
 def total(node, name):

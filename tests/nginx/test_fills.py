@@ -27,6 +27,7 @@ from edge.public.shedding import LoadShedder
 from needs import needs
 from nginx.conftest import MEDIA
 from nginx.site import (
+    MPD,
     Site,
     cached_files,
     caches_of,
@@ -34,11 +35,10 @@ from nginx.site import (
     nodes_for_viewers,
     only_file,
     reported,
+    signing,
     total,
     workers_of,
 )
-from nginx.test_faults import signing
-from nginx.test_steering import MPD
 from public.signing.signer import Signer
 from public.test_admission import HLS, MAIN, MULTIVARIANT
 from tracing.conftest import collector  # noqa: F401

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from edge.nginx import protocol
-from nginx.test_config import TLS, rendered
+from nginx.configs import TLS, rendered
 
 _TOKEN = re.compile(r"""#.*|"(?:\\.|[^"\\])*"\)?|'[^']*'|(?:\$\{\w+\}|[^\s;{}])+|[;{}]""")
 PAID = {

@@ -8,7 +8,7 @@ from edge.nginx.cache_index import NginxCacheIndex
 from edge.nginx.cache_state import NginxCacheState
 from edge.nginx.purger import Purger
 from edge.nginx.shared_folder import SharedFolder
-from nginx.test_cache_file_header import cache_file
+from nginx.cache_files import cache_file
 from wait import until
 
 PATH = "/live/7.m4s"

@@ -19,8 +19,8 @@ from edge.nginx.services import ServicesFile
 from edge.nginx.shared_folder import SharedFolder
 from edge.public.signing.container import claim_for_prefix
 from needs import needs
+from nginx.configs import for_installed_nginx
 from nginx.site import Site, backend, cached_files, not_stored, reported
-from nginx.test_config import for_installed_nginx
 from public.signing.signer import Signer
 from wait import PATIENCE_S, until
 

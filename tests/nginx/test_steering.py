@@ -8,6 +8,7 @@ from edge.decide.orders.table import REROUTES
 from edge.decide.routing.reroutes import Phase, Reroute, Target
 from needs import needs
 from nginx.site import (
+    MPD,
     backend,
     cached_files,
     nodes_for_viewers,
@@ -20,7 +21,6 @@ from wait import until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
 PATH = "/v1/steering/hls/west/3"
-MPD = b'<MPD type="dynamic" minimumUpdatePeriod="PT2S"><Period id="1"/></MPD>'
 
 
 @pytest.fixture

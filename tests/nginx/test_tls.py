@@ -2,7 +2,6 @@
 
 import asyncio
 import shutil
-import ssl
 import subprocess
 from pathlib import Path
 
@@ -12,19 +11,11 @@ from cryptography import x509
 
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT
 from needs import needs
-from nginx.site import Site, nodes_for_viewers, reported
+from nginx.site import nodes_for_viewers, reported
+from nginx.tls import connect, create_site
 from wait import PATIENCE_S, until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
-
-
-def create_site(authority, http, folder, origin, **more):
-    cert, key = authority.sign(folder.name, "127.0.0.1")
-    files = {"cert": cert, "key": key, "ca": authority.ca_file}
-    given = {f"public__tls_{name}_file": str(path) for name, path in files.items()}
-    site = Site(folder, origin, http, node__name=folder.name, node__zone="west", **given, **more)
-    site.tls = ssl.create_default_context(cafile=authority.ca_file)
-    return site
 
 
 @pytest.fixture
@@ -33,20 +24,6 @@ async def site(origin, http, authority, tmp_path):
     await site.start_nginx(by_script=True, LOOK_EVERY_S="0.1")
     yield site
     await site.stop_nginx()
-
-
-async def connect(site, *protocols):
-    """Open a connection; return the serial number of the certificate and the negotiated protocol."""
-    context = ssl.create_default_context(cafile=site.settings["public__tls_ca_file"])
-    context.set_alpn_protocols(protocols or ["http/1.1"])
-    host, port = site.url.removeprefix("https://").split(":")
-    _, writer = await asyncio.open_connection(host, int(port), ssl=context, server_hostname=host)
-    found: ssl.SSLObject = writer.get_extra_info("ssl_object")
-    given = found.getpeercert(binary_form=True)
-    assert given
-    protocol = found.selected_alpn_protocol()
-    writer.close()
-    return x509.load_der_x509_certificate(given).serial_number, protocol
 
 
 def serial_number(path):

@@ -6,7 +6,7 @@ from conformance.zone import started_zone
 from live_demo.browser import wait_for
 from manual.pages import blocks
 from needs import CHROMIUM, needs
-from node.routing.test_beside_a_cdn import GO_BACK, follow
+from node.routing.beside_a_cdn import GO_BACK, follow
 from players.browser import library_of
 
 pytestmark = [pytest.mark.nightly, needs("ffmpeg", "nginx", CHROMIUM)]

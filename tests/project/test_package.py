@@ -1,13 +1,10 @@
 """Versions, and the packages that `make dist` builds."""
 
-import os
 import re
 import runpy
 import shutil
-import subprocess
 import sys
 import tarfile
-import tomllib
 import zipfile
 from pathlib import Path
 
@@ -17,40 +14,13 @@ import yaml
 from edge.model import ConfigError
 from loadtest.extra import require
 from needs import needs
+from project.checkouts import ROOT, TAG, VERSION, run
 
-ROOT = Path(__file__).resolve().parents[2]
-VERSION = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["tool"]["edge"]["version"]
-TAG = f"v{VERSION}"
 read_version = runpy.run_path(str(ROOT / ".ci/version.py"))["read_version"]
-GIT = {f"GIT_{who}_{what}": "a" for who in ("AUTHOR", "COMMITTER") for what in ("NAME", "EMAIL")}
-GIT |= {"GIT_COMMITTER_DATE": "2026-11-21T19:30:00Z", "GIT_CONFIG_GLOBAL": os.devnull}
-
-
-def run(folder, *command, status=0):
-    result = subprocess.run(
-        command, cwd=folder, env=os.environ | GIT, capture_output=True, text=True, check=False
-    )
-    assert result.returncode == status, result.stderr
-    return (result.stderr if status else result.stdout).strip()
 
 
 def dist(checkout, *options, status=0):
     return run(checkout, sys.executable, ".ci/dist.py", *options, status=status)
-
-
-@pytest.fixture
-def checkout(tmp_path):
-    """A repository with the sources in one commit."""
-    for name in (".ci", "edge", "helm", "loadtest"):
-        shutil.copytree(ROOT / name, tmp_path / name, ignore=shutil.ignore_patterns("__pycache__"))
-    for name in (".gitignore", "LICENSE", "README.md", "pyproject.toml"):
-        shutil.copy(ROOT / name, tmp_path)
-    (tmp_path / "CHANGELOG.md").write_text(
-        f"## [{VERSION}] - 2026-11-21\n\nNew.\n\n## [0.0.1] - 2026-01-01\nOld.\n"
-    )
-    for command in ("init", "add .", "commit --message=first"):
-        run(tmp_path, "git", *command.split())
-    return tmp_path
 
 
 @needs("git")

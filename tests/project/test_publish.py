@@ -18,10 +18,9 @@ import yaml
 from certificates import Authority
 from edge.demo.reserved_ports import reserve_port
 from needs import needs
-from project.test_package import ROOT, TAG, VERSION, checkout, run
+from project.checkouts import ROOT, TAG, VERSION, run
 from wait import PATIENCE_S
 
-__all__ = ["checkout"]  # a fixture
 pytestmark = [pytest.mark.nightly, pytest.mark.integration, needs("docker-registry", "skopeo", "git", "npm")]
 
 USER, PASSWORD = "releases", "a-password"

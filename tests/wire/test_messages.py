@@ -18,28 +18,9 @@ from edge.model import (
 )
 from edge.wire import messages as m
 from edge.wire.errors import DecodeError
+from wire.strategies import labels, members, names, ports, statuses, versions
 
-names = st.text(min_size=1, max_size=63)
 counts = st.integers(0, 2**48)
-versions = st.integers(0, 2**62)
-statuses = st.sampled_from(Status)
-ports = st.integers(0, 65535)
-labels = st.text(max_size=63)
-members = st.builds(
-    Member,
-    names,
-    versions,
-    statuses,
-    st.text(min_size=1, max_size=253),
-    ports,
-    admin=st.text(max_size=256),
-    public=st.text(max_size=256),
-    region=labels,
-    zone=labels,
-    isp=labels,
-    tags=st.dictionaries(labels, labels, max_size=3),
-    keys=st.integers(0, 255) | st.binary(max_size=8),
-)
 streams = st.integers(0, 10_000_000)
 loads = st.builds(Load, streams, counts, counts, streams, st.integers(0, 100), counts)
 segments = st.builds(

@@ -7,7 +7,7 @@ from edge.wire.errors import DecodeError
 from edge.wire.messages import Announce, decode, encode, join
 from edge.wire.signatures import Signer, has_valid_signature, signed_bytes
 from virtual_network import member
-from wire.test_messages import members
+from wire.strategies import members
 
 SIGNER = Signer(bytes(32), "test")
 

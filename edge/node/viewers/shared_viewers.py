@@ -75,7 +75,9 @@ class SharedViewers:
         own = {viewer: weight if viewer in settled else 0.0 for viewer, weight in self._sample.items()}
         self.share = own_share(own, [answer.hashes for answer in answers]) or self.share
         caps = [answer.cap_kbps for answer in answers if answer.cap_kbps]
-        self.overload.caps.set_for_node(CapReason.SHARED, min(caps, default=None) if self.share < _SPREAD_SHARE else None)
+        self.overload.caps.set_for_node(
+            CapReason.SHARED, min(caps, default=None) if self.share < _SPREAD_SHARE else None
+        )
 
     async def _ask_others(self, own_before: ViewerSample, now: float) -> None:
         """Ask the nodes at this address that have waited longest, and forget answers that no longer count."""

@@ -7,7 +7,7 @@ import pytest
 from admin.parts import durable_events, schedule
 from edge.decide.orders.table import ANNOUNCEMENTS
 from edge.model import ConfigError, EventKind
-from gossip.test_node import Bench
+from gossip.bench import Bench
 
 
 def announcements(*entries, bench=None):

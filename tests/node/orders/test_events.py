@@ -5,8 +5,8 @@ from dataclasses import replace
 from admin.parts import durable_events, durable_events_of
 from edge.decide.orders.table import CUSTOM_EVENTS, SCHEDULED_EVENTS
 from edge.model import EventKind
-from gossip.test_node import Bench
-from gossip.test_partition import Zones
+from gossip.bench import Bench
+from gossip.zones import Zones
 
 
 def test_subscriber_gets_events_of_its_kind_and_prefix_once():

@@ -12,7 +12,7 @@ from edge.decide.orders.table import SCHEDULED_EVENTS
 from edge.gossip.events import EventRejectedError
 from edge.metrics.operations import schedule_metrics
 from edge.model import ConfigError, EventKind, GossipEvent, Load
-from gossip.test_node import Bench
+from gossip.bench import Bench
 
 PATH = "/live/main.m3u8"
 

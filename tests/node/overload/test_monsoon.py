@@ -16,7 +16,7 @@ from edge.decide.overload.level import Mode
 from edge.kubernetes.platform import connect_kubernetes
 from edge.model import ConfigError, EventKind, GossipEvent
 from edge.node.overload import monsoon
-from gossip.test_node import Bench
+from gossip.bench import Bench
 from http_client import metric_lines
 from kubernetes_api.conftest import settings
 from kubernetes_api.fake_apiserver import FakeApiServer

@@ -2,7 +2,6 @@
 
 import asyncio
 import random
-import shlex
 import time
 
 import pytest
@@ -15,23 +14,14 @@ from edge.demo.origin.server import Origin
 from edge.player.access import Access, Ticket
 from edge.player.counts import Counts
 from edge.player.viewer import PLAYERS, Viewer, ViewerProfile
-from manual.pages import blocks
-from programs import run_edge
+from node.routing.beside_a_cdn import BEGIN, GO_BACK, RAISE, follow
 from public.signing.signer import Signer
 from running_node import Running
 from wait import until
 
 MAIN = "/live/main.m3u8"
-BEGIN, RAISE, GO_BACK = (block for block in blocks("docs/other-cdns.md") if "cdns add present" in block.text)
 SEGMENT_S = 2
 WATCH_S = 30
-
-
-async def follow(block, node, cdn_url):
-    """Run the commands of a block."""
-    for line in block.text.replace("https://present.example.com", cdn_url).splitlines():
-        result = await run_edge(*shlex.split(line, comments=True)[1:], f"--admin={node.member.admin}")
-        assert result.exit_code == 0, result.output
 
 
 class PresentCdn(TestServer):
