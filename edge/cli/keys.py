@@ -1,6 +1,6 @@
 """`edge keys`: rotates the gossip keys of a running cluster."""
 
-from typing import Any
+from typing import Any, BinaryIO
 
 import click
 
@@ -10,6 +10,7 @@ from edge.cli.events import ORDER_WAIT_S, describe_progress, wait_until_applied
 from edge.cli.examples import examples
 from edge.cli.output import make_console, plain_table, print_json
 from edge.model import ConfigError, shorten_names
+from edge.net.text_files import SAVE_AS_UTF8, decode_text
 from edge.wire.keys import parse_key
 
 _PATH = "/v1/keys"
@@ -42,11 +43,15 @@ def list_keys(admin: str, token_file: str | None, output: str) -> None:
 
 
 @keys.command()
-@click.argument("keyfile", type=click.File("r"), metavar="KEYFILE|-")
+@click.argument("keyfile", type=click.File("rb"), metavar="KEYFILE|-")
 @node_options
-def install(keyfile: Any, admin: str, token_file: str | None, output: str) -> None:
+def install(keyfile: BinaryIO, admin: str, token_file: str | None, output: str) -> None:
     """Install the key in KEYFILE on all members, for decryption. `-` reads it from standard input."""
-    lines = [line.strip() for line in keyfile if line.strip() and not line.startswith("#")]
+    try:
+        text = decode_text(keyfile.read())
+    except UnicodeDecodeError:
+        raise ConfigError("KEYFILE", "is not UTF-8 text", SAVE_AS_UTF8) from None
+    lines = [line.strip() for line in text.split("\n") if line.strip() and not line.startswith("#")]
     if len(lines) != 1 or parse_key(lines[0]) is None:
         raise ConfigError("KEYFILE", "must contain exactly one key", "create it with `edge keygen`")
     _send_command({"install": lines[0]}, admin, token_file, output)

@@ -127,3 +127,8 @@ def test_keygen_warns_if_others_can_read_the_key(tmp_path, mode, warned):
         command = [sys.executable, "-m", "edge", "keygen"]
         printed = subprocess.run(command, stdout=file, stderr=subprocess.PIPE, check=True, text=True).stderr
     assert ("other users can read" in printed) is warned
+
+
+async def test_key_file_in_utf16_is_refused_with_the_cause():
+    result = await run_edge("keys", "install", "-", text="key".encode("utf-16"))
+    assert (result.exit_code, "KEYFILE: is not UTF-8 text" in result.output) == (2, True)
