@@ -11,6 +11,8 @@ from collections.abc import Callable, Coroutine
 from contextlib import suppress
 from typing import Any
 
+from edge.net.tasks import cancel_and_wait
+
 try:
     from edge.net.event_loop import EventLoop
 except ImportError:  # uvloop has no Windows build
@@ -67,9 +69,7 @@ async def until_stopped(stop: asyncio.Event, work: Coroutine[Any, Any, None]) ->
         if tasks[0].done():
             tasks[0].result()
     finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait(*tasks)
 
 
 def _watch_stdin(loop: asyncio.AbstractEventLoop, stop: asyncio.Event, orphan_max_s: float | None) -> None:

@@ -6,6 +6,7 @@ import contextlib
 import aiohttp
 
 from edge.demo.cluster import http_session
+from edge.net.tasks import cancel_and_wait
 
 _RENEW_S = 1.0
 _FREEZE_S = 60.0  # far longer than the pauses of a busy machine
@@ -29,9 +30,7 @@ class EncoderSwitch:
 
     async def close(self) -> None:
         """Send no more requests."""
-        if self._task:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_and_wait(self._task)
 
     async def _run(self) -> None:
         async with http_session() as session:

@@ -14,6 +14,7 @@ from functools import partial
 from edge.demo.cities import City
 from edge.demo.faults import Faults
 from edge.demo.ports import HOST
+from edge.net.tasks import cancel_and_wait
 
 CONNECTIONS_MAX = 400  # each takes two file descriptors, of which a process may have only 1024
 _IDLE_S = 120.0  # nodes close their connections sooner
@@ -62,9 +63,7 @@ class FillRelay:
         """Close all ports and connections."""
         for server in self._servers:
             server.close()
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_and_wait(*self._tasks)
 
     def _accept(
         self, city: City, port: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
@@ -112,9 +111,7 @@ class FillRelay:
             try:
                 await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
             finally:
-                for task in tasks:
-                    task.cancel()
-                await asyncio.gather(*tasks, return_exceptions=True)
+                await cancel_and_wait(*tasks)
 
     async def _block(
         self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, is_connected: Callable[[], bool]

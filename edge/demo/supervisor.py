@@ -33,6 +33,7 @@ from edge.demo.ports import HOST, PAGE_PORT, DemoPorts, choose_ports, claim_defa
 from edge.demo.processes import ProcessSettings, SupervisedProcess, describe_exit, edge_command
 from edge.demo.providers import places_table
 from edge.model import ConfigError
+from edge.net.tasks import cancel_and_wait
 from edge.wire.keys import KEY_BYTES
 
 ORIGIN_WITHIN_S = 20.0
@@ -256,9 +257,7 @@ async def _running(demo: Demo, stop: asyncio.Event) -> AsyncIterator[None]:
         yield
     finally:
         _on_next_signal(demo.kill)
-        for task in (starting, stopping):
-            task.cancel()
-        await asyncio.gather(starting, stopping, return_exceptions=True)
+        await cancel_and_wait(starting, stopping)
         await demo.stop()
 
 

@@ -26,6 +26,7 @@ from edge.gossip import GossipNode
 from edge.gossip.bulk import IDLE_S, TIMEOUT_S, BulkFetch
 from edge.gossip.bulk_server import RETRY_AFTER_S, Answer, Verdict
 from edge.http_client import ClientTls, create_client
+from edge.net.tasks import cancel_and_wait
 from edge.wire.bulk import FRAME_MAX_BYTES, LENGTH
 from edge.wire.frame import DATAGRAM_MAX_BYTES
 
@@ -66,9 +67,7 @@ class BulkClient:
 
     async def close(self) -> None:
         """Cancel a running bulk sync."""
-        if self._task:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_and_wait(self._task)
 
     async def _sync(self, fetch: BulkFetch) -> None:
         try:

@@ -4,6 +4,7 @@ import asyncio
 import logging
 import time
 from collections.abc import Awaitable, Callable
+from typing import Any
 
 from edge.net.backoff import Backoff
 
@@ -13,6 +14,14 @@ RESTART_MIN_S = 0.5
 RESTART_MAX_S = 60.0
 
 Job = Callable[[], Awaitable[None]]
+
+
+async def cancel_and_wait(*tasks: asyncio.Future[Any] | None) -> None:
+    """Cancel tasks, wait until they have ended, and ignore their errors. None stands for a task that never began."""
+    started = [task for task in tasks if task]
+    for task in started:
+        task.cancel()
+    await asyncio.gather(*started, return_exceptions=True)
 
 
 class TaskSupervisor:
@@ -35,9 +44,7 @@ class TaskSupervisor:
 
     async def stop(self) -> None:
         """Cancel all tasks and wait until they have ended."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_and_wait(*self._tasks)
 
     async def _keep_running(self, name: str, job: Job) -> None:
         backoff = Backoff(RESTART_MIN_S, RESTART_MAX_S)

@@ -14,6 +14,7 @@ from edge.cache.purge import Purge
 from edge.cache.segment_names import PATTERNS_MAX
 from edge.http.keys import path_of
 from edge.http_client import create_client
+from edge.net.tasks import cancel_and_wait
 from edge.state.bounded import BoundedDict
 from edge.state.smoothing import DecayingSum
 
@@ -69,9 +70,7 @@ class Prefetcher:
 
     async def close(self) -> None:
         """Cancel all fetches and close the connections."""
-        for task in self._fetches.values():
-            task.cancel()
-        await asyncio.gather(*self._fetches.values(), return_exceptions=True)
+        await cancel_and_wait(*self._fetches.values())
         if self._http:
             await self._http.close()
 

@@ -16,6 +16,7 @@ from typing import NamedTuple
 from edge.cache.disk.workers import BusyError, Workers
 from edge.cache.purge import Purge
 from edge.http.keys import target_of
+from edge.net.tasks import cancel_and_wait
 from edge.nginx import cache_files
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.cache_index import EVERYTHING
@@ -135,10 +136,7 @@ class Purger:
 
     async def close(self) -> None:
         """Stop. Purges that have not begun are dropped."""
-        tasks = self._watches | self._applying
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_and_wait(*self._watches, *self._applying)
         self._threads.close()
 
     async def _apply(self, queued: QueuedPurge) -> None:

@@ -11,6 +11,7 @@ import aiohttp
 from edge.demo.cluster import DemoNode, fetch, http_session
 from edge.demo.match.moments import MOMENTS, MatchAudience
 from edge.demo.match.story import Figures, describe
+from edge.net.tasks import cancel_and_wait
 
 PATH = "/v1/match"
 _STREAM = "/live/main.m3u8"
@@ -48,9 +49,7 @@ class MatchController:
 
     async def close(self) -> None:
         """End the contact with the nodes."""
-        if self._task:
-            self._task.cancel()
-            await asyncio.gather(self._task, return_exceptions=True)
+        await cancel_and_wait(self._task)
 
     def to_json(self) -> dict[str, Any]:
         """The moments, as the buttons of the live page need them, and how many viewers want to watch."""
