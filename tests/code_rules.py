@@ -20,6 +20,7 @@ IMPURE = re.compile(
 IMPURE_BUILTINS = {"open", "input", "print", "hash", "id"}  # hash() and id() differ between processes
 SET_METHODS = {"union", "intersection", "difference", "symmetric_difference"}
 ITERATING_BUILTINS = {"list", "tuple", "iter", "enumerate", "zip", "map", "filter", "reversed", "dict"}
+MAY_BE_IMPORTED = ("aiohttp.test_utils", "public.test_admission")
 LEFT_OVER = re.compile(r"\b(TO" + r"DO|FIX" + r"ME|XX" + r"X)\b")
 
 
@@ -222,6 +223,15 @@ def left_over(source):
             yield number, f"{mark[0]}: finish it or remove the comment"
 
 
+def imports_test_file(source):
+    """What several test files need stands in a helper module beside them."""
+    for node in source.nodes:
+        if isinstance(node, ast.Import | ast.ImportFrom):
+            for name in _imports(node):
+                if re.search(r"(^|\.)test_", name) and not name.startswith(MAY_BE_IMPORTED):
+                    yield node.lineno, f"{name} is part of a test file: move it to a helper module"
+
+
 def dead_modules(sources):
     """Modules that no other module imports and that are no programs."""
     names = {source.name for source in sources}
@@ -247,7 +257,7 @@ def _imports(tree):
             yield node.value.replace(":", ".")  # for `pkgutil.resolve_name`
 
 
-RULES = (long_function, own_http_client, impure_core, iterates_over_set, left_over)
+RULES = (long_function, own_http_client, impure_core, iterates_over_set, left_over, imports_test_file)
 
 
 def read_sources(root, *folders):

@@ -52,8 +52,11 @@ VIOLATIONS = [
     (rules.iterates_over_set, "class A:\n    a: frozenset[str]\n    def f(self):\n        ','.join(self.a)"),
     (rules.iterates_over_set, "class A:\n    def f(self):\n        self.a = set()\n        print(*self.a)"),
     (rules.left_over, "pass  # TO" + "DO: later"),
+    (rules.imports_test_file, "from gossip.test_node import Bench"),
+    (rules.imports_test_file, "from gossip import test_node"),
 ]
 ALLOWED = [
+    (rules.imports_test_file, "from aiohttp.test_utils import TestServer"),
     (rules.long_function, "def f():\n" + "    pass\n" * 69),
     (rules.impure_core, "import random\ndef f(r: random.Random):\n    return r.random()"),
     (rules.impure_core, "def f(time):\n    return time.now"),
