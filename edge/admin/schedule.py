@@ -2,7 +2,7 @@
 
 import difflib
 from collections.abc import Callable
-from dataclasses import asdict
+from dataclasses import asdict, dataclass
 from typing import Any
 
 from edge.decide.orders import event_capacity as capacity
@@ -25,19 +25,13 @@ from edge.state.view import ClusterView
 AHEAD_MAX_DAYS = 366
 
 
+@dataclass(eq=False, repr=False)
 class ScheduleApi:
-    """Shows and changes the schedule.
+    """Shows and changes the schedule."""
 
-    Args:
-        schedule: of this node.
-        events: sends changes to the other nodes.
-        view: the current state of the cluster.
-    """
-
-    def __init__(self, schedule: Schedule, events: DurableEvents, view: Callable[[], ClusterView]) -> None:
-        self.schedule = schedule
-        self._events = events
-        self._view = view
+    schedule: Schedule  # of this node
+    events: DurableEvents  # sends changes to the other nodes
+    view: Callable[[], ClusterView]  # the current state of the cluster
 
     def add(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Schedule or change an event by the validated fields of a `ScheduleRequest`.
@@ -62,7 +56,7 @@ class ScheduleApi:
         names = [planned.name for planned in self.schedule.events]
         if event.name not in names and not self.schedule.has_room_for(event):
             raise ConfigError("name", f"there are {SCHEDULED_MAX} events already", "remove one first")
-        created = self._events.create(SCHEDULED_EVENTS, event, ttl_s)
+        created = self.events.create(SCHEDULED_EVENTS, event, ttl_s)
         return created | self._event_json(event) | self._capacity_json(event)
 
     def remove(self, fields: dict[str, Any]) -> dict[str, Any]:
@@ -78,14 +72,14 @@ class ScheduleApi:
             near = difflib.get_close_matches(name, names, n=1)
             hint = f"did you mean {near[0]}?" if near else "`edge schedule list` lists them"
             raise ConfigError("name", f"no event is called {name!r}", hint)
-        created = self._events.create(SCHEDULED_EVENTS, ScheduledEvent(name, None), DELAY_MAX_S)
+        created = self.events.create(SCHEDULED_EVENTS, ScheduledEvent(name, None), DELAY_MAX_S)
         return created | {"name": name, "at": None}
 
     def status(self) -> dict[str, Any]:
         """All events, and the capacity for them."""
-        view = self._view()
+        view = self.view()
         available = self.schedule.capacity()
-        reached = {event["key"]: event["reached"] for event in self._events.events_json()}
+        reached = {event["key"]: event["reached"] for event in self.events.events_json()}
         return {
             "self": view.self_name,
             "clock_ahead_s": round(cluster_clock_offset_s(view), 4),
@@ -113,7 +107,7 @@ class ScheduleApi:
             "growth_per_minute": event.growth_per_minute,
             "duration_s": event.duration_s,
             "paths": list(event.paths),
-            "by": event.accepted_by or self._view().self_name,
+            "by": event.accepted_by or self.view().self_name,
         }
 
     def _capacity_json(self, event: ScheduledEvent) -> dict[str, Any]:
@@ -136,7 +130,7 @@ class ScheduleApi:
             "needed": self.schedule.needed_streams(event),
             "beside": [other.name for other in overlapping],
             "verdict": _check_json(capacity.check_capacity(needed, available, config.safe_load)),
-            "bitrate": asdict(capacity.check_bitrate(peak, self._view())),
+            "bitrate": asdict(capacity.check_bitrate(peak, self.view())),
             "zones": {
                 zone: _check_json(check) | {"share": round(shares.get(zone, 0.0), 4)}
                 for zone, check in zones.items()
@@ -145,7 +139,7 @@ class ScheduleApi:
         }
 
     def _check_zones(self, event: ScheduledEvent) -> None:
-        known = sorted({node.member.zone for node in self._view().nodes if node.member.zone})
+        known = sorted({node.member.zone for node in self.view().nodes if node.member.zone})
         for zone in event.zones:
             if zone not in known:
                 near = difflib.get_close_matches(zone, known, n=1)

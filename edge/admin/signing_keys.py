@@ -3,6 +3,7 @@
 import asyncio
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Mapping
+from dataclasses import dataclass
 from typing import Any
 
 import msgspec
@@ -41,29 +42,18 @@ class _NoAnswer(NodeKeys, frozen=True):
     """Stands for a member that has not answered."""
 
 
+@dataclass(eq=False, repr=False)
 class SigningKeysApi:
-    """Shows and changes the signing keys.
+    """Shows and changes the signing keys."""
 
-    Args:
-        view: the current state of the cluster.
-        queries: asks the other members.
-        own: see `SigningKeys.describe`.
-        events: sends orders to all nodes.
-    """
+    view: Callable[[], ClusterView]  # the current state of the cluster
+    queries: MemberQueries  # asks the other members
+    own: Callable[[], Awaitable[NodeKeys]]  # see `SigningKeys.describe`
+    events: DurableEvents  # sends orders to all nodes
 
-    def __init__(
-        self,
-        view: Callable[[], ClusterView],
-        queries: MemberQueries,
-        own: Callable[[], Awaitable[NodeKeys]],
-        events: DurableEvents,
-    ) -> None:
-        self._view = view
-        self._queries = queries
-        self._own = own
-        self._events = events
+    def __post_init__(self) -> None:
         self._lock = asyncio.Lock()  # one round at a time, because it makes every node work
-        queries.handlers[KEYS_QUESTION] = lambda _: own()
+        self.queries.handlers[KEYS_QUESTION] = lambda _: self.own()
 
     async def status(self) -> KeyList:
         """The keys of all members."""
@@ -95,16 +85,14 @@ class SigningKeysApi:
             if reason := node.read_only.get(service):
                 problem = f"cannot be changed by command on {name}: {reason}"
                 raise ConfigError("keys", problem, "change the file on each node")
-        return self._events.create(SIGNING_KEYS, key_order(service, key_id, body))
+        return self.events.create(SIGNING_KEYS, key_order(service, key_id, body))
 
     async def _ask_all(self) -> dict[str, NodeKeys]:
         """By name of each member that has not left. One that is unreachable from here may still have viewers."""
         async with self._lock:
-            answers = await self._queries.ask(
-                self._queries.others(), KEYS_QUESTION, "all", NodeKeys, _ANSWER_S
-            )
-            own = await self._own()  # last, so that a check sees each order that has arrived meanwhile
-        view = self._view()
+            answers = await self.queries.ask(self.queries.others(), KEYS_QUESTION, "all", NodeKeys, _ANSWER_S)
+            own = await self.own()  # last, so that a check sees each order that has arrived meanwhile
+        view = self.view()
         silent: dict[str, NodeKeys] = {
             node.name: _NoAnswer(
                 doubt="it gives no answer"

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 import aiohttp
@@ -27,30 +28,18 @@ class StreamEvent(NamedTuple):
     data: dict[str, Any]
 
 
+@dataclass(eq=False, repr=False)
 class EventFollower:
-    """Follows the event stream of a node, also through restarts. Shows no event twice and counts missed ones.
+    """Follows the event stream of a node, also through restarts. Shows no event twice and counts missed ones."""
 
-    Args:
-        url: address of the stream.
-        last: number of past events to show first.
-        on_event: called for each event with its type (`seen` or `durable`) and its data.
-        on_notice: called with a message when the connection is lost or restored.
-        names: event types to show.
-    """
+    url: str  # address of the stream
+    last: int  # number of past events to show first
+    # Called for each event with its type (`seen` or `durable`) and its data.
+    on_event: Callable[[str, dict[str, Any]], None]
+    on_notice: Callable[[str], None]  # called with a message when the connection is lost or restored
+    names: tuple[str, ...] = ("seen", "durable")  # event types to show
 
-    def __init__(
-        self,
-        url: str,
-        last: int,
-        on_event: Callable[[str, dict[str, Any]], None],
-        on_notice: Callable[[str], None],
-        names: tuple[str, ...] = ("seen", "durable"),
-    ) -> None:
-        self._url = url
-        self._last = last
-        self._on_event = on_event
-        self._on_notice = on_notice
-        self._names = names
+    def __post_init__(self) -> None:
         self._id = ""
         self._shown_durable = BoundedDict[tuple[Any, ...], None](_SHOWN_MAX)
         self._failures = 0  # in a row
@@ -71,21 +60,21 @@ class EventFollower:
             except (aiohttp.ClientError, TimeoutError, ValueError) as error:
                 # ValueError: not an event stream.
                 if not self._id:
-                    raise NoAnswerError(self._url, error) from None
+                    raise NoAnswerError(self.url, error) from None
                 broken = isinstance(error, aiohttp.ClientPayloadError)
-                reason = "the connection was lost" if broken else NoAnswerError(self._url, error).reason
+                reason = "the connection was lost" if broken else NoAnswerError(self.url, error).reason
             if not self._failures:
-                self._on_notice(f"no events from {self._url} ({reason}); reconnecting")
+                self.on_notice(f"no events from {self.url} ({reason}); reconnecting")
             await asyncio.sleep(_BACKOFF_S[min(self._failures, len(_BACKOFF_S) - 1)])
             self._failures += 1
 
     async def _read_stream(self, http: aiohttp.ClientSession) -> None:
         headers = {"Last-Event-ID": self._id} if self._id else {}
-        async with http.get(self._url, headers=headers, read_bufsize=_LINE_BYTES) as response:
+        async with http.get(self.url, headers=headers, read_bufsize=_LINE_BYTES) as response:
             if response.status == _BUSY and self._id:
                 return
             if response.status != 200:
-                raise error_from_response(self._url, response.status, await response.read())
+                raise error_from_response(self.url, response.status, await response.read())
             history: list[StreamEvent] | None = []
             async for event in _parse_events(response.content):
                 if event.name == "known":
@@ -100,24 +89,24 @@ class EventFollower:
     def _show_history(self, history: list[StreamEvent]) -> None:
         """Show past events that were not shown yet, by time; after the first connection only the newest."""
         if self._failures:
-            self._on_notice("connected again")
+            self.on_notice("connected again")
         first = not self._id
         self._failures = 0
         new_events = [event for event in history if self._is_new(event)]
         new_events.sort(key=lambda event: float(event.data["time"]))
-        for event in new_events[-self._last :] if first else new_events:
-            self._on_event(event.name, event.data)
+        for event in new_events[-self.last :] if first else new_events:
+            self.on_event(event.name, event.data)
 
     def _show_new(self, event: StreamEvent) -> None:
         if self._is_new(event):
-            self._on_event(event.name, event.data)
+            self.on_event(event.name, event.data)
 
     def _is_new(self, event: StreamEvent) -> bool:
         """Whether to show an event. Records it as shown."""
         if event.name == "seen":
             self._count_gap(event.id)
             self._id = event.id
-            return "seen" in self._names
+            return "seen" in self.names
         key = tuple(event.data.get(name) for name in ("kind", "key", "time", "origin"))
         if event.name != "durable" or key in self._shown_durable:
             return False
@@ -131,7 +120,7 @@ class EventFollower:
         gap = int(now) - (int(last) if process == before else 0) - 1
         if self._id and gap > 0:
             self.missed += gap
-            self._on_notice(f"{gap} events are missing: the node no longer has them")
+            self.on_notice(f"{gap} events are missing: the node no longer has them")
 
 
 async def _parse_events(lines: aiohttp.StreamReader) -> AsyncIterator[StreamEvent]:

@@ -4,6 +4,7 @@ import asyncio
 import socket
 from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack, closing
+from dataclasses import KW_ONLY, dataclass
 
 from edge.config import Config
 from edge.decide.routing.host_names import host_names
@@ -24,41 +25,28 @@ from edge.public.routing.zones import CurrentZones
 from edge.public.viewers.geo import Locator
 
 
+@dataclass(eq=False, repr=False)
 class NameServer:
     """The name server of one node.
-
-    Args:
-        config: all settings.
-        sockets: bound; they stay open while the process starts again, so queries wait there.
-        zones: of the cluster.
-        locator: knows where the nodes are.
-        has_joined: whether the node knows the cluster.
-        reroutes: the current ones.
 
     Raises:
         ConfigError: the file of records cannot be used.
     """
 
-    def __init__(
-        self,
-        config: Config,
-        sockets: Sequence[socket.socket],
-        zones: CurrentZones,
-        locator: Locator,
-        has_joined: Callable[[], bool],
-        *,
-        reroutes: Reroutes,
-    ) -> None:
-        self._reroutes = reroutes
-        self._config = config
-        self._sockets = sockets
-        self._zones = zones
-        self._locator = locator
-        self._has_joined = has_joined
+    config: Config  # all settings
+    # Bound; they stay open while the process starts again, so queries wait there.
+    sockets: Sequence[socket.socket]
+    zones: CurrentZones  # of the cluster
+    locator: Locator  # knows where the nodes are
+    has_joined: Callable[[], bool]  # whether the node knows the cluster
+    _: KW_ONLY
+    reroutes: Reroutes  # the current ones
+
+    def __post_init__(self) -> None:
         self._records: StaticRecords
         self._read_records()
         self.files = FileWatcher()
-        self.files.add((config.dns.records_file,), self._read_records)
+        self.files.add((self.config.dns.records_file,), self._read_records)
         self.counts = Counts()
         self.restarts = 0
         self.is_answering = False
@@ -70,7 +58,7 @@ class NameServer:
     def _read_records(self) -> None:
         from edge.dns.records import read_records  # noqa: PLC0415  (only name servers need dnspython)
 
-        self._records = read_records(self._config.dns)
+        self._records = read_records(self.config.dns)
 
     def _on_restart(self) -> None:
         self.restarts += 1
@@ -81,11 +69,11 @@ class NameServer:
             own, other = socket.socketpair()
             stack.enter_context(own)
             with other:
-                files = [sock.fileno() for sock in (other, *self._sockets)]
+                files = [sock.fileno() for sock in (other, *self.sockets)]
                 await stack.enter_async_context(child_process("edge.dns", files))
             reader, writer = await asyncio.open_connection(sock=own)
             stack.enter_context(closing(writer))  # ends the process
-            send_message(writer, self._config)
+            send_message(writer, self.config)
             patience_s = START_MAX_S
             while not writer.is_closing():
                 send_message(writer, snapshot := self._snapshot())
@@ -93,13 +81,13 @@ class NameServer:
                     self.counts.add(await receive_message(reader))
                 patience_s = SILENCE_MAX_S
                 self.is_answering = snapshot is not None
-                await asyncio.sleep(self._zones.max_age_s)
+                await asyncio.sleep(self.zones.max_age_s)
 
     def _snapshot(self) -> Snapshot | None:
-        zones = tuple(self._zones.refresh().zones.values())
-        if not (zones and self._has_joined()):
+        zones = tuple(self.zones.refresh().zones.values())
+        if not (zones and self.has_joined()):
             return None
-        view = self._zones.view()
-        names = host_names(view, self._config.dns.apex)
-        reroutes = tuple(self._reroutes.values())
-        return Snapshot(zones, names, self._locator.sites, self._records, http3_endpoints(view), reroutes)
+        view = self.zones.view()
+        names = host_names(view, self.config.dns.apex)
+        reroutes = tuple(self.reroutes.values())
+        return Snapshot(zones, names, self.locator.sites, self._records, http3_endpoints(view), reroutes)

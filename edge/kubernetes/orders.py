@@ -12,6 +12,7 @@ import time
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import KW_ONLY, dataclass
 from typing import NamedTuple, Protocol
 
 from edge.decide.orders.table import is_saved_in_kubernetes
@@ -71,36 +72,21 @@ class _Problem(NamedTuple):
     text: str  # what is wrong, and what to do
 
 
+@dataclass(eq=False, repr=False)
 class OrdersConfigMap:
-    """The ConfigMap with the orders, as one pod uses it.
+    """The ConfigMap with the orders, as one pod uses it."""
 
-    Args:
-        api: the API server.
-        name: of the ConfigMap, which must exist.
-        gossip: has the node's durable events.
-        revocations: those of the node.
-        pump: must be called after a change of `gossip`.
-        errors: counts failed accesses, by one of `REASONS`.
-    """
+    api: ConfigMapApi  # the API server
+    name: str  # of the ConfigMap, which must exist
+    gossip: GossipNode  # has the node's durable events
+    revocations: Revocations  # those of the node
+    _: KW_ONLY
+    pump: Callable[[], None]  # must be called after a change of `gossip`
+    errors: Counter[str]  # counts failed accesses, by one of `REASONS`
 
-    def __init__(
-        self,
-        api: ConfigMapApi,
-        name: str,
-        gossip: GossipNode,
-        revocations: Revocations,
-        *,
-        pump: Callable[[], None],
-        errors: Counter[str],
-    ) -> None:
-        self._api = api
-        self._name = name
-        self._gossip = gossip
-        self._revocations = revocations
+    def __post_init__(self) -> None:
         self._compared = _Compared()
         self._all_fit = True
-        self._pump = pump
-        self._errors = errors
         self._lock = asyncio.Lock()
         self._has_work = asyncio.Event()  # a command's write has failed, or a revocation has come
         self._merged: set[Durable] = set()  # the events of the last successful access
@@ -109,7 +95,7 @@ class OrdersConfigMap:
         # Kept even after they expire: otherwise a withdrawn order that is still in the ConfigMap would return.
         self._unsaved: list[Durable] = []
         self._last_reason = ""
-        revocations.subscribe(lambda _: self._has_work.set())
+        self.revocations.subscribe(lambda _: self._has_work.set())
 
     @property
     def is_read(self) -> bool:
@@ -160,21 +146,21 @@ class OrdersConfigMap:
         return (
             bool(self._last_reason or self._unsaved)
             or time.monotonic() - self._merged_at > READ_S
-            or self._compared.version != self._revocations.version
+            or self._compared.version != self.revocations.version
             or self._is_first()
         )
 
     def _is_first(self) -> bool:
-        view = self._gossip.view()
+        view = self.gossip.view()
         return min((node.name for node in view.alive), default="") == view.self_name
 
     def _note_unsaved(self, *more: Durable) -> None:
-        current = [event for event in self._gossip.durables() if event not in self._merged]
+        current = [event for event in self.gossip.durables() if event not in self._merged]
         events = filter(is_saved_in_kubernetes, [*self._unsaved, *current, *more])
         self._unsaved = newest_orders(events, self._wall_s() + _AHEAD_MAX_S)[:ORDERS_MAX]
 
     def _wall_s(self) -> float:
-        return self._gossip.wall_s(time.monotonic())
+        return self.gossip.wall_s(time.monotonic())
 
     async def _reconcile(self) -> _Problem | None:
         """Merge in both directions, again if another pod writes first. Return what prevented it."""
@@ -193,9 +179,9 @@ class OrdersConfigMap:
                 return None
 
     async def _merge(self) -> None:
-        config_map = await self._api.config_map(self._name)
+        config_map = await self.api.config_map(self.name)
         stored = decode_orders(config_map.data.get(DATA_KEY, ""))
-        own = [*filter(is_saved_in_kubernetes, self._gossip.durables()), *self._unsaved]
+        own = [*filter(is_saved_in_kubernetes, self.gossip.durables()), *self._unsaved]
         wall_s = self._wall_s()
         # By two clocks, so that a single wrong one cannot replace newer events by older ones.
         future_s = max(wall_s, config_map.server_time_s) + _AHEAD_MAX_S
@@ -209,7 +195,7 @@ class OrdersConfigMap:
         if compared.text != revoked:
             data[REVOCATIONS_KEY] = compared.text
         if data:
-            await self._api.update_config_map(self._name, config_map, data)
+            await self.api.update_config_map(self.name, config_map, data)
         self._compared = compared
         self._merged = {*stored, *own}
         self._merged_at = time.monotonic()
@@ -218,7 +204,7 @@ class OrdersConfigMap:
 
     async def _merge_revocations(self, text: str, room_bytes: int) -> _Compared:
         """Take over the revocations in the ConfigMap, and return what it should have now."""
-        table = self._revocations
+        table = self.revocations
         if _Compared(text, table.version, room_bytes) == self._compared:
             return self._compared
         if text != self._compared.text:
@@ -229,22 +215,22 @@ class OrdersConfigMap:
         if self._all_fit and not all_fit:
             log.warning(
                 "kubernetes: ConfigMap %s has no room for older revocations; only volumes keep them",
-                self._name,
+                self.name,
             )
         self._all_fit = all_fit
         return _Compared(text, version, room_bytes)
 
     def _restore(self, stored: set[Durable]) -> None:
-        before = set(self._gossip.durables())
+        before = set(self.gossip.durables())
         orders = sorted(filter(is_saved_in_kubernetes, stored), key=lambda event: event.rank)
-        self._gossip.restore_events(orders, time.monotonic())
-        if restored := set(self._gossip.durables()) - before:
-            log.info("kubernetes: %d orders restored from ConfigMap %s", len(restored), self._name)
-        self._pump()
+        self.gossip.restore_events(orders, time.monotonic())
+        if restored := set(self.gossip.durables()) - before:
+            log.info("kubernetes: %d orders restored from ConfigMap %s", len(restored), self.name)
+        self.pump()
 
     def _report(self, problem: _Problem) -> _Problem:
         """Count a problem, and log it unless it is the same as before."""
-        self._errors[problem.reason] += 1
+        self.errors[problem.reason] += 1
         if problem.reason != self._last_reason:
             log.warning("kubernetes: orders may be lost if all pods are replaced: %s", problem.text)
             self._last_reason = problem.reason
@@ -254,14 +240,14 @@ class OrdersConfigMap:
         if self._dropped:
             self._report(self._full())
         elif self._last_reason:
-            log.info("kubernetes: orders are saved in ConfigMap %s again", self._name)
+            log.info("kubernetes: orders are saved in ConfigMap %s again", self.name)
             self._last_reason = ""
 
     def _full(self) -> _Problem:
-        return _Problem("full", f"ConfigMap {self._name} is full; move origins and CDNs to the configuration")
+        return _Problem("full", f"ConfigMap {self.name} is full; move origins and CDNs to the configuration")
 
     def _problem_of(self, error: ApiError | ContentError) -> _Problem:
-        what = f"ConfigMap {self._name}"
+        what = f"ConfigMap {self.name}"
         if isinstance(error, ContentError) and error.is_newer:
             hint = f"update edge, or remove the key {error.key} from it"
             return _Problem("newer", f"a newer version has written {what} ({error}); {hint}")

@@ -7,6 +7,7 @@ import time
 from collections import Counter
 from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing
+from dataclasses import dataclass
 from typing import Protocol
 
 from edge.kubernetes.endpoints import PORT_NAME, ServicePods
@@ -42,23 +43,17 @@ class SlicesApi(Protocol):
         """Watch for changes after `version`."""
 
 
+@dataclass(eq=False, repr=False)
 class SliceWatcher:
-    """Updates the pods of a Service. They stay as they are while the API server does not answer.
+    """Updates the pods of a Service. They stay as they are while the API server does not answer."""
 
-    Args:
-        api: the API server.
-        service: the headless Service's name.
-        pods: of the Service; updated by this class.
-        on_change: called after each change with the addresses that are no longer slices.
-    """
+    api: SlicesApi  # the API server
+    service: str  # the headless Service's name
+    pods: ServicePods  # of the Service; updated by this class
+    # Called after each change with the addresses that are no longer slices.
+    on_change: Callable[[list[Address]], None]
 
-    def __init__(
-        self, api: SlicesApi, service: str, pods: ServicePods, on_change: Callable[[list[Address]], None]
-    ) -> None:
-        self._api = api
-        self._service = service
-        self._pods = pods
-        self._on_change = on_change
+    def __post_init__(self) -> None:
         self._version = ""  # empty: a list is needed
         self._last_warning = ""
         self._is_working = False  # whether the current watch has succeeded so far
@@ -88,12 +83,12 @@ class SliceWatcher:
     async def _follow(self) -> None:
         """List the slices if necessary, then watch until the watch ends."""
         if not self._version:
-            slices = await self._api.slices(self._service)
+            slices = await self.api.slices(self.service)
             self.lists += 1
-            self._on_slices(slices.metadata.resource_version, self._pods.replace_all(slices.items or ()))
+            self._on_slices(slices.metadata.resource_version, self.pods.replace_all(slices.items or ()))
         self.watches += 1
         seconds = round(random.uniform(0.9, 1.1) * WATCH_S)
-        async with aclosing(self._api.watch(self._service, self._version, seconds)) as changes:
+        async with aclosing(self.api.watch(self.service, self._version, seconds)) as changes:
             async for change in changes:
                 self._apply(change)
                 self._on_success()
@@ -107,18 +102,18 @@ class SliceWatcher:
                 self._version = decode(change.object, AnyResource).metadata.resource_version
             case "DELETED":
                 metadata = decode(change.object, AnyResource).metadata
-                self._on_slices(metadata.resource_version, self._pods.remove(metadata.name))
+                self._on_slices(metadata.resource_version, self.pods.remove(metadata.name))
             case "ADDED" | "MODIFIED":
                 changed = decode(change.object, EndpointSlice)
-                self._on_slices(changed.metadata.resource_version, self._pods.update(changed))
+                self._on_slices(changed.metadata.resource_version, self.pods.update(changed))
 
     def _on_slices(self, version: str, gone: list[Address]) -> None:
         self._version = version
-        if self._pods.lacks_port:
+        if self.pods.lacks_port:
             self._warn(
-                f"Service {self._service} has no port with the name {PORT_NAME}, so it provides no seeds"
+                f"Service {self.service} has no port with the name {PORT_NAME}, so it provides no seeds"
             )
-        self._on_change(gone)
+        self.on_change(gone)
         self.progress.set()
 
     def _on_error(self, error: ApiError) -> float:
@@ -148,8 +143,8 @@ class SliceWatcher:
             self._last_warning = text
 
     def _on_success(self) -> None:
-        if self._last_warning and not self._pods.lacks_port:
-            log.info("kubernetes: EndpointSlices of Service %s are watched again", self._service)
+        if self._last_warning and not self.pods.lacks_port:
+            log.info("kubernetes: EndpointSlices of Service %s are watched again", self.service)
             self._last_warning = ""
         self._is_working = True
         self.is_denied = False

@@ -18,6 +18,7 @@ import base64
 import binascii
 import logging
 from collections.abc import Callable
+from dataclasses import dataclass
 
 import aiohttp
 from aiohttp import web
@@ -39,28 +40,22 @@ _OCTETS = {"Content-Type": "application/octet-stream"}
 Now = Callable[[], float]
 
 
+@dataclass(eq=False, repr=False)
 class BulkClient:
-    """Carries out bulk syncs with one peer at a time.
+    """Carries out bulk syncs with one peer at a time."""
 
-    Args:
-        node: the gossip engine.
-        now: monotonic clock, seconds.
-        pump: called after each change of the engine.
-        tls: how the certificates of other admin ports are verified.
-    """
+    node: GossipNode  # the gossip engine
+    now: Now  # monotonic clock, seconds
+    pump: Callable[[], None]  # called after each change of the engine
+    tls: ClientTls | None = None  # how the certificates of other admin ports are verified
 
-    def __init__(
-        self, node: GossipNode, now: Now, pump: Callable[[], None], tls: ClientTls | None = None
-    ) -> None:
-        self._node = node
-        self._now = now
-        self._pump = pump
-        self._tls = tls or ClientTls()
+    def __post_init__(self) -> None:
+        self._tls = self.tls or ClientTls()
         self._task: asyncio.Task[None] | None = None
 
     def start_next(self) -> None:
         """Start the next bulk sync, if the engine asks for one. Call it in the running loop."""
-        if fetch := self._node.bulk.next():
+        if fetch := self.node.bulk.next():
             if self._task:  # the engine has given up the previous one
                 self._task.cancel()
             self._task = asyncio.create_task(self._sync(fetch))
@@ -71,15 +66,15 @@ class BulkClient:
 
     async def _sync(self, fetch: BulkFetch) -> None:
         try:
-            async with asyncio.timeout(max(0.0, fetch.deadline - self._now())):
+            async with asyncio.timeout(max(0.0, fetch.deadline - self.now())):
                 await self._request(fetch)
         except (aiohttp.ClientError, OSError, ValueError, EOFError) as error:  # TimeoutError is an OSError
             log.info("bulk sync of %s (%s) failed: %s", fetch.name, fetch.url, error or type(error).__name__)
-            self._node.bulk.failed(fetch, self._now())
-        self._pump()
+            self.node.bulk.failed(fetch, self.now())
+        self.pump()
 
     async def _request(self, fetch: BulkFetch) -> None:
-        bulk = self._node.bulk
+        bulk = self.node.bulk
         headers = {"Authorization": _credential(fetch.request)}
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=IDLE_S, sock_read=IDLE_S)
         async with (
@@ -94,22 +89,22 @@ class BulkClient:
         ):
             if response.status == 503:
                 hints = await _read_small(response.content, DATAGRAM_MAX_BYTES)
-                bulk.turned_away(fetch, _retry_s(response.headers.get("Retry-After", "")), hints, self._now())
+                bulk.turned_away(fetch, _retry_s(response.headers.get("Retry-After", "")), hints, self.now())
             elif response.status != 200:
                 raise ValueError(f"status {response.status}")
             elif await self._read_frames(fetch, response.content):
-                bulk.done(fetch, self._now())
+                bulk.done(fetch, self.now())
 
     async def _read_frames(self, fetch: BulkFetch, content: aiohttp.StreamReader) -> bool:
         """Read all frames. Return False if the engine rejects one."""
         frames = 0
-        started_at = self._now()
+        started_at = self.now()
         while (data := await _read_frame(content)) is not None:
-            if not self._node.bulk.frame(fetch, data, self._now()):
+            if not self.node.bulk.frame(fetch, data, self.now()):
                 return False
             frames += 1
-            self._pump()
-        log.info("bulk sync of %s: %d frames in %.3f s", fetch.name, frames, self._now() - started_at)
+            self.pump()
+        log.info("bulk sync of %s: %d frames in %.3f s", fetch.name, frames, self.now() - started_at)
         return True
 
 

@@ -11,6 +11,7 @@ import socket
 import ssl
 from collections import Counter
 from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
 from functools import partial
 from itertools import islice
 from typing import NamedTuple, cast
@@ -47,30 +48,18 @@ class Limits(NamedTuple):
     keep_s: float = 0.0  # time after a request in which a connection is not replaced
 
 
+@dataclass(eq=False, repr=False)
 class ConnectionLimiter:
-    """Accepts connections.
+    """Accepts connections."""
 
-    Args:
-        port: name of the port in the log.
-        limits: of open connections.
-        tls: the TLS settings for the next connection; None: no TLS.
-        on_refused: is called for each connection that the limiter closes.
-        is_proxy: whether an address is that of a trusted proxy. It has the connections of many clients.
-    """
+    port: str  # name of the port in the log
+    limits: Limits  # of open connections
+    tls: Callable[[], ssl.SSLContext | None]  # the TLS settings for the next connection; None: no TLS
+    on_refused: OnRefused  # is called for each connection that the limiter closes
+    # Whether an address is that of a trusted proxy. It has the connections of many clients.
+    is_proxy: Callable[[str], bool] = lambda _: False
 
-    def __init__(
-        self,
-        port: str,
-        limits: Limits,
-        tls: Callable[[], ssl.SSLContext | None],
-        on_refused: OnRefused,
-        is_proxy: Callable[[str], bool] = lambda _: False,
-    ) -> None:
-        self._port = port
-        self._limits = limits
-        self._tls = tls
-        self.on_refused = on_refused
-        self._is_proxy = is_proxy
+    def __post_init__(self) -> None:
         self._connections: dict[_Connection, None] = {}  # the oldest first
         self._by_transport: dict[asyncio.BaseTransport, _Connection] = {}
         self._by_client = Counter[str]()  # only if their number is limited
@@ -100,7 +89,7 @@ class ConnectionLimiter:
             async with asyncio.TaskGroup() as tasks:
                 tasks.create_task(self._keep_closing_slow())
                 try:
-                    await accept_connections(self._port, listeners)
+                    await accept_connections(self.port, listeners)
                 finally:  # at once: the HTTP server would not close a connection that opens a turn later
                     self._abort_handshakes()
         except asyncio.CancelledError:
@@ -158,7 +147,7 @@ class ConnectionLimiter:
         connection = _Connection(self, create_http(), address)
         self.accepted += 1
         reason = "" if self._count_client(connection) else "client_connections"
-        if reason or (len(self) >= self._limits.connections_max and not self._close_idle()):
+        if reason or (len(self) >= self.limits.connections_max and not self._close_idle()):
             self.on_refused(reason or "connections", connection.address)
             self.on_close(connection, None)
             accepted.close()
@@ -176,22 +165,22 @@ class ConnectionLimiter:
 
     def _count_client(self, connection: _Connection) -> bool:
         """Count a connection for its client; False if that has too many."""
-        if self._limits.per_client_max is None or self._is_proxy(connection.address):
+        if self.limits.per_client_max is None or self.is_proxy(connection.address):
             return True
         client = connection.client = client_network(connection.address)
         self._by_client[client] += 1
-        return self._by_client[client] <= self._limits.per_client_max
+        return self._by_client[client] <= self.limits.per_client_max
 
     async def _open(self, connection: _Connection, accepted: socket.socket, *, has_header: bool) -> None:
         if has_header:
             async with asyncio.timeout(HEAD_S):
                 address = await read_client_address(accepted)
-            if address and self._is_proxy(connection.address):
+            if address and self.is_proxy(connection.address):
                 connection.address = address
                 if not self._count_client(connection):
                     raise _TooManyConnectionsError
         loop = asyncio.get_running_loop()
-        tls = self._tls()
+        tls = self.tls()
         await loop.connect_accepted_socket(
             lambda: connection, accepted, ssl=tls, ssl_handshake_timeout=HEAD_S if tls else None
         )
@@ -212,7 +201,7 @@ class ConnectionLimiter:
     def _close_idle(self) -> bool:
         """Close the oldest connection that has no request, or whose client does not read; False if there is none."""
         now = asyncio.get_running_loop().time()
-        idle_since = now - self._limits.keep_s
+        idle_since = now - self.limits.keep_s
         for connection in islice(self._connections, _CANDIDATES):
             is_idle = not connection.busy and connection.request_at <= idle_since and connection.has_sent_all
             if is_idle or 0 < connection.stalled_since < now - HEAD_S:

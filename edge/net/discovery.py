@@ -9,6 +9,7 @@ import logging
 import random
 import socket
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from edge.model import Address
 
@@ -20,27 +21,18 @@ _RETRY_S = 1.0  # first interval after a failure; it doubles up to the normal on
 _ALONE_INTERVAL_S = 2.0  # if no other node is known, e.g. because pods that start together are not in DNS yet
 
 
+@dataclass(eq=False, repr=False)
 class Discovery:
-    """Finds the addresses of the seeds.
+    """Finds the addresses of the seeds."""
 
-    Args:
-        seeds: with host names or numeric addresses.
-        on_addresses: called with all addresses, sorted, after each round and each `set_listed`.
-        every_s: seconds between rounds (± 10 %) while all names resolve.
-        is_alone: whether this node knows no other one; the interval is shorter then.
-    """
+    seeds: list[Address]  # with host names or numeric addresses
+    # Called with all addresses, sorted, after each round and each `set_listed`.
+    on_addresses: Callable[[list[Address]], None]
+    every_s: float = 60.0  # seconds between rounds (± 10 %) while all names resolve
+    # Whether this node knows no other one; the interval is shorter then.
+    is_alone: Callable[[], bool] = lambda: False
 
-    def __init__(
-        self,
-        seeds: list[Address],
-        on_addresses: Callable[[list[Address]], None],
-        every_s: float = 60.0,
-        is_alone: Callable[[], bool] = lambda: False,
-    ) -> None:
-        self.seeds = seeds
-        self._on_addresses = on_addresses
-        self._every_s = every_s
-        self._is_alone = is_alone
+    def __post_init__(self) -> None:
         self._retry_s = _RETRY_S
         self._errors: dict[Address, str] = {}  # of seeds that do not resolve
         self._resolved: dict[Address, list[Address]] = {}  # by seed; the last successful result
@@ -74,14 +66,14 @@ class Discovery:
         return [seed for seed in self.seeds if seed not in self._resolved]
 
     def _report(self) -> None:
-        self._on_addresses(self.addresses())
+        self.on_addresses(self.addresses())
 
     def _interval_s(self) -> float:
-        normal_s = min(_ALONE_INTERVAL_S, self._every_s) if self._is_alone() else self._every_s
+        normal_s = min(_ALONE_INTERVAL_S, self.every_s) if self.is_alone() else self.every_s
         if not self._errors:
             self._retry_s = _RETRY_S
             return normal_s
-        interval_s, self._retry_s = self._retry_s, min(self._every_s, 2 * self._retry_s)
+        interval_s, self._retry_s = self._retry_s, min(self.every_s, 2 * self._retry_s)
         return min(interval_s, normal_s)
 
     async def _lookup(self, seed: Address) -> None:

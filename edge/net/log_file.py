@@ -16,6 +16,7 @@ import time
 from collections import deque
 from collections.abc import Iterator
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 
 from edge.model import ConfigError
@@ -49,21 +50,16 @@ def check_path(path: str, field: str) -> None:
     raise ConfigError(field, f"{path} cannot be written", hint)
 
 
+@dataclass(eq=False, repr=False)
 class LogFile:
-    """One log.
+    """One log."""
 
-    Args:
-        path: of the file, or `STDOUT`.
-        max_bytes: a file is rotated before it would become larger; 0: never.
-        counts: gets the numbers of lines, by `RESULTS`.
-        keep_s: for how long more than `OLDER_FILES` are kept, while the volume has room.
-    """
+    path: str  # of the file, or `STDOUT`
+    max_bytes: int  # a file is rotated before it would become larger; 0: never
+    counts: dict[str, int]  # gets the numbers of lines, by `RESULTS`
+    keep_s: float = 0  # for how long more than `OLDER_FILES` are kept, while the volume has room
 
-    def __init__(self, path: str, max_bytes: int, counts: dict[str, int], keep_s: float = 0) -> None:
-        self._path = path
-        self._keep_s = keep_s
-        self._max_bytes = max_bytes
-        self._counts = counts
+    def __post_init__(self) -> None:
         self._waiting = deque[bytes]()
         self._closing = threading.Event()
         # Python does not wait for a daemon at the end; a write may block for ever.
@@ -81,7 +77,7 @@ class LogFile:
         if len(self._waiting) < WAITING_MAX:
             self._waiting.append(line)
         else:
-            self._counts[SLOW] += 1
+            self.counts[SLOW] += 1
 
     def close(self) -> None:
         """Write the last lines. It blocks for at most half a second."""
@@ -101,11 +97,11 @@ class LogFile:
         left = len(lines)
         problem = ""
         try:
-            for written in self._write_stream(1, lines) if self._path == STDOUT else self._write_file(lines):
-                self._counts[WRITTEN] += written
+            for written in self._write_stream(1, lines) if self.path == STDOUT else self._write_file(lines):
+                self.counts[WRITTEN] += written
                 left -= written
         except OSError as error:
-            self._counts[ERROR] += left
+            self.counts[ERROR] += left
             self._close_file()
             problem = str(error.strerror)
         if problem != self._problem:
@@ -113,7 +109,7 @@ class LogFile:
             text = (
                 f"cannot be written, and its lines are dropped: {problem}" if problem else "is written again"
             )
-            log.warning("the access log %s %s", self._path, text)
+            log.warning("the access log %s %s", self.path, text)
 
     def _write_stream(self, fd: int, lines: list[bytes]) -> Iterator[int]:
         """Write pieces that a pipe does not mix with those of other processes. Yield their numbers of lines."""
@@ -133,7 +129,7 @@ class LogFile:
     def _write_file(self, lines: list[bytes]) -> Iterator[int]:
         data = b"".join(lines)
         found = self._lock()
-        if stat.S_ISREG(found.st_mode) and found.st_size and 0 < self._max_bytes < found.st_size + len(data):
+        if stat.S_ISREG(found.st_mode) and found.st_size and 0 < self.max_bytes < found.st_size + len(data):
             with suppress(FileNotFoundError):  # somebody moves the files away; the next lines try again
                 self._rotate()
             found = self._lock()
@@ -152,36 +148,36 @@ class LogFile:
         """Open and lock the file that has the name now."""
         while True:
             if self._fd < 0:
-                self._fd = os.open(self._path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o640)
+                self._fd = os.open(self.path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o640)
             fcntl.flock(self._fd, fcntl.LOCK_EX)
             found = os.fstat(self._fd)
             with suppress(FileNotFoundError):
-                if os.path.samestat(found, Path(self._path).stat()):
+                if os.path.samestat(found, Path(self.path).stat()):
                     return found
             self._close_file()
 
     def _rotate(self) -> None:
         """Delete the oldest files that are not kept, and give each other one the next number."""
-        files = [Path(self._path)]
-        while (older := Path(f"{self._path}.{len(files)}")).exists():
+        files = [Path(self.path)]
+        while (older := Path(f"{self.path}.{len(files)}")).exists():
             files.append(older)
         while len(files) > OLDER_FILES and not self._is_kept(files[-1], len(files)):
             files.pop().unlink()
         for number, file in reversed(list(enumerate(files, 1))):
-            file.replace(f"{self._path}.{number}")
+            file.replace(f"{self.path}.{number}")
 
     def _is_kept(self, oldest: Path, files: int) -> bool:
         age_s = time.time() - oldest.stat().st_mtime
         volume = shutil.disk_usage(oldest)
-        has_room = files <= OLDER_FILES_MAX and volume.free - self._max_bytes >= FREE_SHARE * volume.total
-        if has_room and age_s < self._keep_s:
+        has_room = files <= OLDER_FILES_MAX and volume.free - self.max_bytes >= FREE_SHARE * volume.total
+        if has_room and age_s < self.keep_s:
             return True
         if age_s < MATCH_S and time.monotonic() >= self._warn_at:
             self._warn_at = time.monotonic() + _WARN_EVERY_S
             remedy = (
                 "raise log.access_keep_s" if has_room else "give it more room, or raise log.access_max_bytes"
             )
-            log.warning("the access log %s keeps only the last %.0f min; %s", self._path, age_s / 60, remedy)
+            log.warning("the access log %s keeps only the last %.0f min; %s", self.path, age_s / 60, remedy)
         return False
 
     def _close_file(self) -> None:

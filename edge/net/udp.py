@@ -9,6 +9,7 @@ import selectors
 import socket
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from edge.gossip import GossipNode
 from edge.model import Address, GossipEvent
@@ -21,32 +22,21 @@ _TIMER_ROUNDING_S = 0.001  # uvloop rounds to milliseconds; a timer must not fir
 _DATAGRAMS_MAX = 256  # that are received before other tasks may run
 
 
+@dataclass(eq=False, repr=False)
 class GossipTransport:
-    """Passes datagrams and timer events to a `GossipNode`, and sends its datagrams.
+    """Passes datagrams and timer events to a `GossipNode`, and sends its datagrams."""
 
-    Args:
-        node: the gossip engine.
-        sock: a bound UDP socket (`edge.net.sockets.bind`), which `close` closes.
-        on_event: called with each event of the node.
-        on_change: called whenever there may be new durable events.
-    """
+    node: GossipNode  # the gossip engine
+    sock: socket.socket  # a bound UDP socket (`edge.net.sockets.bind`), which `close` closes
+    on_event: Callable[[GossipEvent], None]  # called with each event of the node
+    on_change: Callable[[], None] = lambda: None  # called whenever there may be new durable events
 
-    def __init__(
-        self,
-        node: GossipNode,
-        sock: socket.socket,
-        on_event: Callable[[GossipEvent], None],
-        on_change: Callable[[], None] = lambda: None,
-    ) -> None:
-        self.node = node
-        self.near = NearAddresses(node.member_at)
+    def __post_init__(self) -> None:
+        self.near = NearAddresses(self.node.member_at)
         self.send_errors = 0
-        self._sock = sock
-        self._on_event = on_event
-        self._on_change = on_change
         self._loop: asyncio.AbstractEventLoop | None = None  # None: not running
         self._selector = selectors.EpollSelector()
-        self._selector.register(sock, selectors.EVENT_READ)
+        self._selector.register(self.sock, selectors.EVENT_READ)
         self._timer: asyncio.TimerHandle | None = None
         self._timer_at = 0.0
 
@@ -64,24 +54,24 @@ class GossipTransport:
             self._loop.remove_reader(self._selector.fileno())
             self._loop = None
         self._selector.close()
-        self._sock.close()
+        self.sock.close()
 
     def pump(self) -> None:
         """Send waiting datagrams, report events and set the timer. Call it after each call that changes the node."""
         if self._loop is None:
             return
-        self._on_change()
+        self.on_change()
         for data, address in self.node.datagrams_to_send(time.monotonic()):
             self._send(data, address)
         while event := self.node.next_event():
-            self._on_event(event)
+            self.on_event(event)
         self._set_timer(self._loop)
 
     def _on_readable(self) -> None:
         now = time.monotonic()
         for _ in range(_DATAGRAMS_MAX):
             try:
-                data, source = self._sock.recvfrom(RECEIVE_BYTES)
+                data, source = self.sock.recvfrom(RECEIVE_BYTES)
             except BlockingIOError:
                 break
             except OSError:  # an earlier datagram was refused; `_report_refused` finds out by whom
@@ -91,13 +81,13 @@ class GossipTransport:
         self.pump()
 
     def _report_refused(self, now: float) -> None:
-        for address in dict.fromkeys(refused_addresses(self._sock)):
+        for address in dict.fromkeys(refused_addresses(self.sock)):
             self.node.report_refused(self.near.recorded(address), now)
 
     def _send(self, data: bytes, address: Address) -> None:
         """Send a datagram. If that fails it is counted and dropped, which gossip tolerates."""
         assert len(data) <= DATAGRAM_MAX_BYTES, f"datagram of {len(data)} bytes"
-        self.send_errors += not send_datagram(self._sock, data, self.near.own(address))
+        self.send_errors += not send_datagram(self.sock, data, self.near.own(address))
 
     def _set_timer(self, loop: asyncio.AbstractEventLoop) -> None:
         due = self.node.next_timer()

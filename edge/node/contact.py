@@ -4,6 +4,7 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from edge.gossip import GossipNode
 from edge.model import Address
@@ -18,27 +19,14 @@ _SHOWN_MAX = 5
 _OTHER_CLUSTER = (Drop.AUTHENTICATION, Drop.UNKNOWN_KEY)
 
 
+@dataclass(eq=False, repr=False)
 class ContactMonitor:
-    """Watches whether this node is in contact with others.
+    """Watches whether this node is in contact with others."""
 
-    Args:
-        gossip: the cluster.
-        is_alone: whether no other node is known to be alive.
-        seeds: the addresses at which other nodes are expected.
-        not_joined: why this node has not joined; empty if it has.
-    """
-
-    def __init__(
-        self,
-        gossip: GossipNode,
-        is_alone: Callable[[], bool],
-        seeds: Callable[[], list[Address]],
-        not_joined: Callable[[], str],
-    ) -> None:
-        self._gossip = gossip
-        self._is_alone = is_alone
-        self._seeds = seeds
-        self._not_joined = not_joined
+    gossip: GossipNode  # the cluster
+    is_alone: Callable[[], bool]  # whether no other node is known to be alive
+    seeds: Callable[[], list[Address]]  # the addresses at which other nodes are expected
+    not_joined: Callable[[], str]  # why this node has not joined; empty if it has
 
     async def run(self) -> None:
         """Watch until cancelled. Warnings are repeated with growing pauses."""
@@ -47,9 +35,9 @@ class ContactMonitor:
         while True:
             await asyncio.sleep(CHECK_EVERY_S)
             now = time.monotonic()
-            seeds = [seed for seed in self._seeds() if seed != self._gossip.member.address]
-            others_answer = not self._is_alone() or self._gossip.signatures.waits_for_name(now)
-            problem = self._not_joined()
+            seeds = [seed for seed in self.seeds() if seed != self.gossip.member.address]
+            others_answer = not self.is_alone() or self.gossip.signatures.waits_for_name(now)
+            problem = self.not_joined()
             if not problem and (not seeds or others_answer):
                 since = now
                 pause_s = FIRST_AFTER_S
@@ -57,7 +45,7 @@ class ContactMonitor:
                 if problem:
                     log.warning("this node takes no viewers: %s", problem)
                 else:
-                    silence = describe_silence(self._gossip, seeds)
+                    silence = describe_silence(self.gossip, seeds)
                     log.warning("no other node has answered for %.0f s %s", now - since, silence)
                 pause_s = now - since + min(pause_s, _PAUSE_MAX_S)
 

@@ -1,6 +1,7 @@
 """Whether a node is back after a restart, so that the next one may stop."""
 
 from collections.abc import Callable
+from dataclasses import KW_ONLY, dataclass
 
 from msgspec import Struct
 
@@ -24,41 +25,35 @@ class Readiness(Struct, frozen=True):
     is_confirmed: bool = False  # other members were asked, and all have answered
 
 
+@dataclass(eq=False, repr=False)
 class ReadinessCheck:
-    """Checks this node, and answers the checks of other members.
+    """Checks this node, and answers the checks of other members."""
 
-    Args:
-        gossip: knows the members.
-        queries: asks them.
-        own_problem: why this node or its nginx is not ready; empty if both are.
-        had_peers: whether it knew other members before its restart.
-    """
+    gossip: GossipNode  # knows the members
+    queries: MemberQueries  # asks them
+    own_problem: Callable[[], str]  # why this node or its nginx is not ready; empty if both are
+    _: KW_ONLY
+    had_peers: bool  # whether it knew other members before its restart
 
-    def __init__(
-        self, gossip: GossipNode, queries: MemberQueries, own_problem: Callable[[], str], *, had_peers: bool
-    ) -> None:
-        self._gossip = gossip
-        self._queries = queries
-        self._own_problem = own_problem
-        self._had_peers = had_peers
-        queries.handlers[_QUESTION] = self._incarnation_of
+    def __post_init__(self) -> None:
+        self.queries.handlers[_QUESTION] = self._incarnation_of
 
     async def check(self) -> Readiness:
         """What is missing now."""
-        if problem := self._own_problem():
+        if problem := self.own_problem():
             return Readiness([problem])
-        if self._had_peers and len(self._gossip.view().nodes) == 1:
+        if self.had_peers and len(self.gossip.view().nodes) == 1:
             return Readiness([_ALONE])
-        member = self._gossip.member
-        asked = self._queries.others()[:_ASKED_MAX]
-        answers = await self._queries.ask(asked, _QUESTION, member.name, int, _ANSWER_S)
+        member = self.gossip.member
+        asked = self.queries.others()[:_ASKED_MAX]
+        answers = await self.queries.ask(asked, _QUESTION, member.name, int, _ANSWER_S)
         if behind := sorted(name for name, known in answers.items() if known < member.incarnation):
             return Readiness([f"it is not yet alive and healthy for {', '.join(behind)}"])
         return Readiness([], 0 < len(asked) == len(answers))
 
     async def _incarnation_of(self, name: str) -> int:
         """That of a member which is alive and healthy. In a large cluster, its load may not be known here."""
-        node = self._gossip.view().node(name)
+        node = self.gossip.view().node(name)
         if node is None or node.member.status is not Status.ALIVE or (node.load and not is_serving(node)):
             return _NOT_ALIVE
         return node.member.incarnation

@@ -4,6 +4,7 @@ import asyncio
 import logging
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import KW_ONLY, dataclass
 from functools import partial
 
 from edge.cache.upstream.bucket import BucketKeys
@@ -21,50 +22,39 @@ log = logging.getLogger(__name__)
 Reader = Callable[[str, str, Protection], None]
 
 
+@dataclass(eq=False, repr=False)
 class Services:
     """The current services. Their file is read again when it changes; a wrong one is logged, and the old services stay.
 
     The same holds for the files with header fields that services name, and for those with the keys for buckets.
 
-    Args:
-        file: TOML file with `[[services]]`; empty: there are none.
-        protect: finds out which paths of the services need a token.
-        check: raises a ConfigError if new services cannot be used.
-        read_also: reads the other tables of the file.
-        overlay: applies the changes of operators (`edge.node.origins.registry`).
-        s3_key_files: see `edge.node.s3_keys.s3_key_files`.
-        on_change: called in the event loop whenever the services have changed.
-
     Raises:
         ConfigError: a file cannot be read, or a service is invalid.
     """
 
-    def __init__(
-        self,
-        file: str = "",
-        protect: Callable[[ServiceTable], Protection] = Protection,
-        *,
-        check: Callable[[ServiceTable], None] = lambda _: None,
-        read_also: Reader = lambda *_: None,
-        overlay: Callable[[ServiceTable], ServiceTable] = lambda table: table,
-        s3_key_files: Callable[[ServiceTable], dict[str, str]] = lambda _: {},
-        on_change: Callable[[], None] = lambda: None,
-    ) -> None:
-        self._latest = protect(ServiceTable())  # of the file as it was last read, in another thread
-        self._protect = protect
-        self._check = check
-        self._read_also = read_also
-        self._overlay = overlay
+    file: str = ""  # TOML file with `[[services]]`; empty: there are none
+    # Finds out which paths of the services need a token.
+    protect: Callable[[ServiceTable], Protection] = Protection
+    _: KW_ONLY
+    # Raises a ConfigError if new services cannot be used.
+    check: Callable[[ServiceTable], None] = lambda _: None
+    read_also: Reader = lambda *_: None  # reads the other tables of the file
+    # Applies the changes of operators (`edge.node.origins.registry`).
+    overlay: Callable[[ServiceTable], ServiceTable] = lambda table: table
+    # See `edge.node.s3_keys.s3_key_files`.
+    s3_key_files: Callable[[ServiceTable], dict[str, str]] = lambda _: {}
+    # Called in the event loop whenever the services have changed.
+    on_change: Callable[[], None] = lambda: None
+
+    def __post_init__(self) -> None:
+        self._latest = self.protect(ServiceTable())  # of the file as it was last read, in another thread
         self.files = FileWatcher(retry=True)  # counts reloads and failures
         self.header_files = FileWatcher()
-        self._file = file
         self._origin_headers: dict[str, OriginHeaders] = {}  # by path of their file
         self.key_files = FileWatcher()
-        self._s3_key_files = s3_key_files
-        self._s3_keys = watch_s3_keys(s3_key_files(ServiceTable()), {}, self.key_files)  # by file
-        self._on_change = on_change
+        self._s3_keys = watch_s3_keys(self.s3_key_files(ServiceTable()), {}, self.key_files)  # by file
         self._asked = asyncio.Event()
-        self.files.add([file], self._read)
+        self.files.add([self.file], self._read)
         self.table = self.configured
         self.protection = self._latest  # changes together with `table`
 
@@ -80,7 +70,7 @@ class Services:
 
     def bucket_keys(self, name: str) -> BucketKeys:
         """The keys for the buckets of the service with this name; "" is section `cache`."""
-        file = self._s3_key_files(self.table).get(name)
+        file = self.s3_key_files(self.table).get(name)
         return BucketKeys() if file is None else self._s3_keys.get(file, BucketKeys())
 
     async def run(self) -> None:
@@ -100,11 +90,11 @@ class Services:
         self._asked.set()
 
     def _read(self) -> None:
-        text = read_text(self._file, "cache.services_file")
-        table = parse_services(text, self._file)
-        protection = self._protect(table)
-        protection.check_change(self._latest, self._file)
-        self._check(table)
+        text = read_text(self.file, "cache.services_file")
+        table = parse_services(text, self.file)
+        protection = self.protect(table)
+        protection.check_change(self._latest, self.file)
+        self.check(table)
         files = FileWatcher()
         headers = dict[str, OriginHeaders]()
         files.reloads = self.header_files.reloads
@@ -117,8 +107,8 @@ class Services:
         key_files = FileWatcher()
         key_files.reloads = self.key_files.reloads
         key_files.failures = self.key_files.failures
-        keys = watch_s3_keys(self._s3_key_files(table), self._s3_keys, key_files)
-        self._read_also(text, self._file, protection)  # last, so that all of the file is used or nothing
+        keys = watch_s3_keys(self.s3_key_files(table), self._s3_keys, key_files)
+        self.read_also(text, self.file, protection)  # last, so that all of the file is used or nothing
         for warning in protection.warnings():
             log.warning("%s", warning)
         self.header_files = files
@@ -130,7 +120,7 @@ class Services:
     def refresh(self) -> None:
         """Apply the services as they are configured and changed now. Tell the subscribers if they are others."""
         protection = self._latest
-        table = self._overlay(protection.table)
+        table = self.overlay(protection.table)
         if (table, protection.table) == (self.table, self.protection.table):
             return
         if table.services != self.table.services:
@@ -139,7 +129,7 @@ class Services:
             )
         self.table = table
         self.protection = protection
-        self._on_change()
+        self.on_change()
 
 
 def _read_headers(headers: OriginHeaders, file: str) -> None:

@@ -3,6 +3,7 @@
 import time
 from collections.abc import Callable, Mapping
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from edge.cache.counters import CacheCounters
@@ -33,30 +34,17 @@ _NOTHING: Forwarded = {}
 _WITH_MARKS = (*READ_METHODS, "OPTIONS", "PURGE")
 
 
+@dataclass(eq=False, repr=False)
 class RequestParser:
-    """Creates requests.
+    """Creates requests."""
 
-    Args:
-        services: the current ones.
-        proxies: whose headers are trusted.
-        scheme: of the public port.
-        is_peer: whether another node has sent a request, by its `PEER_HEADER` and its address.
-        identify: reads the headers of the cache in front of this process, if there is one.
-    """
-
-    def __init__(
-        self,
-        services: ServiceIndex,
-        proxies: Proxies,
-        scheme: str = "http",
-        is_peer: Callable[[str, str], bool] = lambda *_: False,
-        identify: Callable[[Mapping[str, str]], Forwarding] | None = None,
-    ) -> None:
-        self._services = services
-        self._proxies = proxies
-        self._scheme = scheme
-        self._is_peer = is_peer
-        self._identify = identify
+    services: ServiceIndex  # the current ones
+    proxies: Proxies  # whose headers are trusted
+    scheme: str = "http"  # of the public port
+    # Whether another node has sent a request, by its `PEER_HEADER` and its address.
+    is_peer: Callable[[str, str], bool] = lambda *_: False
+    # Reads the headers of the cache in front of this process, if there is one.
+    identify: Callable[[Mapping[str, str]], Forwarding] | None = None
 
     def parse(self, received: web.BaseRequest, address: str) -> Request:
         """Parse a request from the connection with an address.
@@ -94,22 +82,22 @@ class RequestParser:
         if TOKEN_PARAMETER in raw_path:
             raise token_parameter_error(raw_path, query)
         marks = split_marks(raw_path) if method in _WITH_MARKS else None
-        path, key, is_published = self._services.locate(
+        path, key, is_published = self.services.locate(
             headers.get("Host", ""),
             marks.path if marks else raw_path,
             "" if raw_path == ROUTE_PATH else object_query(query),
         )
         client = Client.VIEWER
-        scheme = self._scheme
+        scheme = self.scheme
         is_prefetch = False
         shard = None
-        if self._identify:
-            address, is_fill, is_prefetch, shard = self._identify(headers)
+        if self.identify:
+            address, is_fill, is_prefetch, shard = self.identify(headers)
             client = Client.FRONT if is_fill else client
-        if is_proxied := self._proxies.exist and self._proxies.is_trusted(address):
-            address = self._proxies.viewer_address(address, joined_field(headers, self._proxies.header))
-            scheme = self._proxies.scheme(headers) or scheme
-        if PEER_HEADER in headers and self._is_peer(headers[PEER_HEADER], address):
+        if is_proxied := self.proxies.exist and self.proxies.is_trusted(address):
+            address = self.proxies.viewer_address(address, joined_field(headers, self.proxies.header))
+            scheme = self.proxies.scheme(headers) or scheme
+        if PEER_HEADER in headers and self.is_peer(headers[PEER_HEADER], address):
             client = Client.PEER
         cmcd = cmcd_argument(query)
         session_field = headers.get("CMCD-Session", "")

@@ -76,33 +76,32 @@ class PublicFeatures:
     observer: Observer = NO_OBSERVER
 
 
+@dataclass(eq=False, repr=False)
 class PublicServer:
     """Answers the requests at the public port. `traffic` counts requests, viewers and bytes."""
 
-    def __init__(
-        self,
-        parser: RequestParser,
-        cache: NodeCache,
-        traffic: Traffic,
-        routes: Routes,
-        features: PublicFeatures,
-    ) -> None:
-        self.routes = routes
-        self.features = features
+    parser: RequestParser
+    cache: NodeCache
+    traffic: Traffic
+    routes: Routes
+    features: PublicFeatures
+
+    def __post_init__(self) -> None:
         self.draining = False  # True: redirect viewers to other nodes, and close connections
-        self._parser = parser
-        self._cache = cache
-        self._traffic = traffic
-        self._counter = RequestCounter(traffic, features.health, cache.streams.tracks)
-        self._objects = _object_phases(cache, features) if isinstance(cache, EdgeCache) else None
+        self._counter = RequestCounter(self.traffic, self.features.health, self.cache.streams.tracks)
+        self._objects = (
+            _object_phases(self.cache, self.features) if isinstance(self.cache, EdgeCache) else None
+        )
         self._gate = Gate(
-            cache=cache,
-            view=lambda: routes.shards.table.view,
-            has_zone_address=routes.zone_url != "",
-            authorizer=features.authorizer,
-            caps=features.caps,
-            is_watching=features.sessions.is_watching if features.sessions else lambda _: True,
-            sessions=features.sessions.overload.session_queue if features.sessions else SessionQueue(),
+            cache=self.cache,
+            view=lambda: self.routes.shards.table.view,
+            has_zone_address=self.routes.zone_url != "",
+            authorizer=self.features.authorizer,
+            caps=self.features.caps,
+            is_watching=self.features.sessions.is_watching if self.features.sessions else lambda _: True,
+            sessions=self.features.sessions.overload.session_queue
+            if self.features.sessions
+            else SessionQueue(),
         )
 
     async def handle(self, received: web.BaseRequest, address: str = "") -> web.StreamResponse:
@@ -111,11 +110,11 @@ class PublicServer:
         address = address or received.remote or ""
         # Phase `parse`
         try:
-            request = self._parser.parse(received, address)
+            request = self.parser.parse(received, address)
         except BadTargetError as error:
             path = received.rel_url.raw_path
-            request = self._parser.without_target(received.method, path, received.headers, address)
-            refusal = refuse_target(request, error, self._cache.counters)
+            request = self.parser.without_target(received.method, path, received.headers, address)
+            refusal = refuse_target(request, error, self.cache.counters)
             self._log(request, refusal, len(refusal.body))
             return self._finish(to_web_response(refusal, lambda _: None))
         if request.raw_path == ECHO_PATH and not features.front:
@@ -205,10 +204,10 @@ class PublicServer:
         if request.client is Client.PEER and features.answer_node and path.startswith(QUESTION_PREFIX):
             return await features.answer_node(request)
         if request.method not in READ_METHODS:
-            self._cache.counters.requests += 1
+            self.cache.counters.requests += 1
             if request.method == "OPTIONS":
                 return Response(204, cors.preflight_fields(request.headers))
-            self._cache.counters.refused += 1
+            self.cache.counters.refused += 1
             return text_response(405, "use GET, HEAD or OPTIONS\n", {"Allow": "GET, HEAD, OPTIONS"})
         if path == ROUTE_PATH:
             return self.routes.answer(request)
@@ -227,10 +226,10 @@ class PublicServer:
             self._objects.count(request, size_bytes, requests=0)
         now = time.monotonic()
         if request.client is Client.VIEWER:
-            self._traffic.add_bytes(size_bytes, now, request.address)
+            self.traffic.add_bytes(size_bytes, now, request.address)
             self._counter.count_for_stream(request.viewer, request.key.target, size_bytes, now)
         elif request.client is Client.PEER:
-            self._traffic.add_bytes(size_bytes, now)
+            self.traffic.add_bytes(size_bytes, now)
 
     async def _send_and_log(
         self, received: web.BaseRequest, request: Request, response: Response

@@ -4,6 +4,7 @@ import math
 from array import array
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from statistics import fmean
 
 from edge.decide.viewers.health import UNREACHABLE
@@ -45,21 +46,16 @@ _COUNTED_AFTER_S = 2.0  # by then, nodes have counted a step
 _ZONE = "zone"  # a group of viewers
 
 
+@dataclass(eq=False, repr=False)
 class Figures:
-    """The figures of a span. Add the totals of all nodes, choose the streams, and add the curves.
+    """The figures of a span. Add the totals of all nodes, choose the streams, and add the curves."""
 
-    Args:
-        span: of the report.
-        name_of: the stream of a playlist.
-        has_recorded: whether a node's own figures cover some time. Then others' figures of its viewers do not count.
-    """
+    span: Span  # of the report
+    name_of: NameOf  # the stream of a playlist
+    # Whether a node's own figures cover some time. Then others' figures of its viewers do not count.
+    has_recorded: Callable[[str, float, float], bool]
 
-    def __init__(
-        self, span: Span, name_of: NameOf, has_recorded: Callable[[str, float, float], bool]
-    ) -> None:
-        self._span = span
-        self._name_of = name_of
-        self._has_recorded = has_recorded
+    def __post_init__(self) -> None:
         self._totals = defaultdict[str, dict[str, float]](dict)  # by group and name
         self._zones = defaultdict[str, dict[str, float]](dict)  # by VIEWERS or SENT, and zone
         self._series = defaultdict[tuple[str, str], dict[int, Series]](dict)  # by group, name and block
@@ -72,7 +68,7 @@ class Figures:
         for group, amounts in totals.items():
             table = self._totals[group]
             for given, amount in amounts.items():
-                name = self._name_of(given) if group in (VIEWERS, SENT) else given
+                name = self.name_of(given) if group in (VIEWERS, SENT) else given
                 table[name] = table.get(name, 0.0) + amount
                 if name != given:
                     self._aliases.put(given, name)
@@ -83,7 +79,7 @@ class Figures:
 
     def choose_streams(self) -> list[str]:
         """Return the ids of the streams whose curves are needed."""
-        streams = most_watched(self._totals, min(STREAMS_LISTED, _STREAM_STEPS_MAX // self._span.steps))
+        streams = most_watched(self._totals, min(STREAMS_LISTED, _STREAM_STEPS_MAX // self.span.steps))
         names = [(name, name) for name in streams]
         names += [(alias, name) for alias, name in self._aliases.items() if name in streams]
         self._chosen = {stream_id(given): name for given, name in names[:_STREAM_IDS_MAX]}
@@ -113,10 +109,10 @@ class Figures:
         reasons = self._totals[TROUBLE]
         for (node, block), series in paced(self._stranded.items()):
             for step, start_s in enumerate(range(block * BLOCK_S, (block + 1) * BLOCK_S, STEP_S)):
-                if series[step] and self._has_recorded(node, start_s, start_s + STEP_S):
+                if series[step] and self.has_recorded(node, start_s, start_s + STEP_S):
                     series[step] = 0
             merge_series(self._series[TOTAL, TROUBLE], block, series)
-            reasons[UNREACHABLE] = reasons.get(UNREACHABLE, 0.0) + sum(series[self._span.part_of(block)])
+            reasons[UNREACHABLE] = reasons.get(UNREACHABLE, 0.0) + sum(series[self.span.part_of(block)])
 
     def total(self) -> Audience:
         """Of the whole cluster."""
@@ -159,7 +155,7 @@ class Figures:
 
     def curve(self, now_s: float) -> Curve:
         """The steps that are complete, in at most `POINTS_MAX` points."""
-        count = max(0, min(self._span.steps, int(now_s - _COUNTED_AFTER_S - self._span.start_s) // STEP_S))
+        count = max(0, min(self.span.steps, int(now_s - _COUNTED_AFTER_S - self.span.start_s) // STEP_S))
         width = max(1, math.ceil(count / POINTS_MAX))
 
         def points(group: str, name: str, reduce: Callable[[Sequence[float]], float]) -> list[float]:
@@ -202,15 +198,15 @@ class Figures:
         if (peak := round(max(steps) / STEP_S)) <= 0:
             return 0, None
         least = (peak - 0.5) * STEP_S
-        return peak, self._span.start_s + STEP_S * next(
+        return peak, self.span.start_s + STEP_S * next(
             step for step, value in enumerate(steps) if value >= least
         )
 
     def _steps(self, group: str, name: str) -> Series:
         blocks = self._series.get((group, name), {})
         steps = array("f")
-        for block in self._span.blocks:
-            steps += (blocks.get(block) or empty_series())[self._span.part_of(block)]
+        for block in self.span.blocks:
+            steps += (blocks.get(block) or empty_series())[self.span.part_of(block)]
         return steps
 
 

@@ -188,7 +188,7 @@ def _revocations_api(bench, events):
     async def no_viewers(_):
         return {}
 
-    view, table = bench.node.view, events._store.revocations
+    view, table = bench.node.view, events.store.revocations
     queries = _queries(bench)
     return RevocationsApi(
         Revoker(table, events, queries, ServiceTable), SharedTokens(view, queries, no_viewers, table)

@@ -65,7 +65,7 @@ async def test_a_request_follows_none_that_the_gate_has_decided_differently(coll
 async def test_a_failure_holds_for_a_moment_and_a_restart_does_not(collapser, result, leaders):
     for _ in range(5):
         assert await collapser.get(transaction(), lambda _: asyncio.sleep(0, result)) is result
-    assert collapser._counts.leaders == leaders
+    assert collapser.counts.leaders == leaders
 
 
 async def test_only_objects_that_differ_between_viewers_are_remembered(collapser):

@@ -105,7 +105,7 @@ async def test_workers_edit_the_playlists_of_new_sessions_without_showing_them_t
     sent = []
 
     def record(channel, message, send=Channel.send):
-        if channel._takes_turns:  # it is not one between workers
+        if channel.takes_turns:  # it is not one between workers
             sent.append(pickle.dumps(message))
         send(channel, message)
 

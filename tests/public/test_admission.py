@@ -122,7 +122,7 @@ async def test_route_prefers_a_node_with_capacity(running, get):
     new = Session(Way.ROUTED, RouteQuery(MAIN), chosen=by_hash)
 
     def begin(session, method="GET"):
-        return pune.serving.routes.begin(pune._server._parser.parse_head(method, MAIN, "", {}), session)
+        return pune.serving.routes.begin(pune._server.parser.parse_head(method, MAIN, "", {}), session)
 
     assert begin(new, "HEAD").answer.node == "agra"
     await asyncio.sleep(2 * VIEW_AGE_S)

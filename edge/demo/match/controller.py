@@ -4,6 +4,7 @@ import asyncio
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Any
 
 import aiohttp
@@ -20,21 +21,15 @@ _DURATION_S = 60
 _INTRODUCTION = "Viewers come and go as in a real match; a minute of it takes a second."
 
 
+@dataclass(eq=False, repr=False)
 class MatchController:
-    """The match of a running demo.
+    """The match of a running demo."""
 
-    Args:
-        nodes: the demo's nodes.
-        audience: how many viewers want to watch.
-        viewers: returns the latest counts of the simulated viewers.
-    """
+    nodes: Sequence[DemoNode]  # the demo's nodes
+    audience: MatchAudience  # how many viewers want to watch
+    viewers: Callable[[], dict[str, Any]]  # returns the latest counts of the simulated viewers
 
-    def __init__(
-        self, nodes: Sequence[DemoNode], audience: MatchAudience, viewers: Callable[[], dict[str, Any]]
-    ) -> None:
-        self._nodes = nodes
-        self._audience = audience
-        self._viewers = viewers
+    def __post_init__(self) -> None:
         self._prefetched = 0
         self._degraded: tuple[str, ...] = ()
         self._before = Figures()
@@ -44,7 +39,7 @@ class MatchController:
 
     def start(self) -> None:
         """Let the first viewers arrive, and stay in contact with the nodes until `close`."""
-        self._audience.begin(time.monotonic())
+        self.audience.begin(time.monotonic())
         self._task = asyncio.create_task(self._run())
 
     async def close(self) -> None:
@@ -54,7 +49,7 @@ class MatchController:
     def to_json(self) -> dict[str, Any]:
         """The moments, as the buttons of the live page need them, and how many viewers want to watch."""
         now = time.monotonic()
-        audience = self._audience
+        audience = self.audience
         story = _INTRODUCTION
         if latest := audience.latest:
             story = describe(latest, now - audience.latest_at, self._before, self._figures())
@@ -71,13 +66,13 @@ class MatchController:
         Raises:
             ConfigError: no such moment.
         """
-        moment = self._audience.start_moment(str(request.get("moment", "")), time.monotonic())
+        moment = self.audience.start_moment(str(request.get("moment", "")), time.monotonic())
         self._before = self._figures()
         if moment.crowd:
             self._crowds.put_nowait((moment.crowd, time.time() + moment.crowd_after_s))
 
     def _figures(self) -> Figures:
-        viewers = self._viewers()
+        viewers = self.viewers()
         return Figures(
             watching=viewers.get("watching", 0),
             elsewhere=viewers.get("elsewhere", {}),
@@ -99,7 +94,7 @@ class MatchController:
         answers = await asyncio.gather(
             *(
                 fetch(session, f"{node.admin}/v1/{name}")
-                for node in self._nodes
+                for node in self.nodes
                 for name in ("prewarm", "monsoon")
             )
         )
@@ -113,11 +108,11 @@ class MatchController:
         event = {
             "name": name,
             "at": at,
-            "expected_peak": self._audience.peak,
+            "expected_peak": self.audience.peak,
             "duration_s": _DURATION_S,
             "paths": [_STREAM],
         }
-        for node in self._nodes:
+        for node in self.nodes:
             with suppress(aiohttp.ClientError, TimeoutError, OSError):
                 async with session.post(f"{node.admin}/v1/schedule", json=event) as response:
                     if response.ok:

@@ -58,21 +58,15 @@ class Resource:
     modified_s: int  # Unix seconds
 
 
+@dataclass(eq=False, repr=False)
 class Origin:
-    """The request handlers.
+    """The request handlers."""
 
-    Args:
-        library: the media.
-        window: segments in a playlist.
-        clock: Unix time, seconds.
-    """
+    library: Library  # the media
+    window: int = playlist.WINDOW  # segments in a playlist
+    clock: Callable[[], float] = time.time  # Unix time, seconds
 
-    def __init__(
-        self, library: Library, window: int = playlist.WINDOW, clock: Callable[[], float] = time.time
-    ) -> None:
-        self._library = library
-        self._window = window
-        self._clock = clock
+    def __post_init__(self) -> None:
         self._requests: Counter[tuple[str, str]] = Counter()  # by cache and path
         self._uncounted = 0
         self._fault = "ok"
@@ -101,7 +95,7 @@ class Origin:
             self._requests[cache_and_path] += 1
         else:
             self._uncounted += 1
-        if self._clock() < self._fault_until:
+        if self.clock() < self._fault_until:
             if self._fault == "down":
                 return web.Response(status=503, headers={"Cache-Control": "no-store", "Retry-After": "1"})
             if self._fault == "gone":
@@ -111,46 +105,46 @@ class Origin:
         return await handler(request)
 
     async def _main(self, request: web.Request) -> web.Response:
-        body = playlist.multivariant(self._library).encode()
-        return _respond(request, Resource(body, _PLAYLIST, "public, max-age=60", self._library.modified_s))
+        body = playlist.multivariant(self.library).encode()
+        return _respond(request, Resource(body, _PLAYLIST, "public, max-age=60", self.library.modified_s))
 
     async def _playlist(self, request: web.Request) -> web.Response:
         track = self._track(request)
         now_s = self._encoder_time_s()
-        text = playlist.media(self._library, track, now_s, self._window)
-        modified_s = self._published_s(playlist.newest_segment(self._library, now_s))
+        text = playlist.media(self.library, track, now_s, self.window)
+        modified_s = self._published_s(playlist.newest_segment(self.library, now_s))
         return _respond(request, Resource(text.encode(), _PLAYLIST, "public, max-age=1", modified_s))
 
     async def _init(self, request: web.Request) -> web.Response:
         track = self._track(request)
         return _respond(
-            request, Resource(track.init, f"{track.kind}/mp4", _IMMUTABLE, self._library.modified_s)
+            request, Resource(track.init, f"{track.kind}/mp4", _IMMUTABLE, self.library.modified_s)
         )
 
     async def _segment(self, request: web.Request) -> web.Response:
         track = self._track(request)
         number = int(request.match_info["number"])
-        newest = playlist.newest_segment(self._library, self._encoder_time_s())
+        newest = playlist.newest_segment(self.library, self._encoder_time_s())
         if number > newest:
             raise web.HTTPNotFound(headers={"Cache-Control": "max-age=1"}, text="not published yet\n")
-        if number <= newest - self._window - DVR_S // self._library.segment_s:
+        if number <= newest - self.window - DVR_S // self.library.segment_s:
             raise web.HTTPNotFound(headers={"Cache-Control": "max-age=60"}, text="no longer kept\n")
-        body = self._library.segment(track, number)
+        body = self.library.segment(track, number)
         return _respond(request, Resource(body, f"{track.kind}/mp4", _IMMUTABLE, self._published_s(number)))
 
     def _encoder_time_s(self) -> float:
         """Up to when the stream is encoded, Unix seconds."""
-        now_s = self._clock()
+        now_s = self.clock()
         return self._frozen_at_s if self._fault == "frozen" and now_s < self._fault_until else now_s
 
     def _published_s(self, number: int) -> int:
         """When segment `number` was published, Unix seconds."""
-        return (number + 1) * self._library.segment_s
+        return (number + 1) * self.library.segment_s
 
     def _track(self, request: web.Request) -> media.Track:
-        if track := self._library.track(request.match_info["track"]):
+        if track := self.library.track(request.match_info["track"]):
             return track
-        names = ", ".join(track.name for track in self._library.tracks)
+        names = ", ".join(track.name for track in self.library.tracks)
         raise web.HTTPNotFound(text=f"no such track; there are {names}\n")
 
     async def _counts(self, request: web.Request) -> web.Response:
@@ -181,7 +175,7 @@ class Origin:
             raise web.HTTPBadRequest(text=text)
         self._frozen_at_s = self._encoder_time_s()  # a repeated `frozen` only extends the fault
         self._fault = mode
-        self._fault_until = self._clock() + for_s
+        self._fault_until = self.clock() + for_s
         return web.json_response({"mode": mode, "for_s": for_s})
 
 

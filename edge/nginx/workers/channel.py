@@ -4,6 +4,7 @@ import asyncio
 import itertools
 import logging
 from collections.abc import Awaitable, Callable
+from dataclasses import KW_ONLY, dataclass
 from typing import Any, NamedTuple
 
 from edge.net.children import receive_message, send_message
@@ -29,26 +30,18 @@ class _Answered(NamedTuple):
     result: object
 
 
+@dataclass(eq=False, repr=False)
 class Channel:
-    """One end.
+    """One end."""
 
-    Args:
-        answer: gives the results for the calls of the other end.
-        takes_turns: each call begins before the next message is read, and other tasks run in between.
-    """
+    reader: asyncio.StreamReader
+    writer: asyncio.StreamWriter
+    answer: Callable[[Call[Any]], Awaitable[object]]  # gives the results for the calls of the other end
+    _: KW_ONLY
+    # Each call begins before the next message is read, and other tasks run in between.
+    takes_turns: bool = True
 
-    def __init__(
-        self,
-        reader: asyncio.StreamReader,
-        writer: asyncio.StreamWriter,
-        answer: Callable[[Call[Any]], Awaitable[object]],
-        *,
-        takes_turns: bool = True,
-    ) -> None:
-        self._takes_turns = takes_turns
-        self._reader = reader
-        self._writer = writer
-        self._answer = answer
+    def __post_init__(self) -> None:
         self._numbers = itertools.count()
         self._waiting: dict[int, asyncio.Future[Any]] = {}
         self._answering: set[asyncio.Task[None]] = set()
@@ -56,24 +49,24 @@ class Channel:
     @property
     def is_closed(self) -> bool:
         """Whether either end has closed it."""
-        return self._writer.is_closing()
+        return self.writer.is_closing()
 
     def send(self, message: object) -> None:
         """Send a message. If the other end has long stopped reading, close the channel, which ends the worker."""
-        if self._writer.is_closing():
+        if self.writer.is_closing():
             return
-        if self._writer.transport.get_write_buffer_size() > _UNREAD_MAX_BYTES:
-            self._writer.transport.abort()
+        if self.writer.transport.get_write_buffer_size() > _UNREAD_MAX_BYTES:
+            self.writer.transport.abort()
         else:
-            send_message(self._writer, message)
+            send_message(self.writer, message)
 
     async def drain(self) -> None:
         """Wait while the other end is behind."""
-        await self._writer.drain()
+        await self.writer.drain()
 
     async def call[Result](self, call: Call[Result], timeout_s: float) -> Result | None:
         """The result of a call; None if there is none in time, or the other process has ended."""
-        if self._writer.is_closing():
+        if self.writer.is_closing():
             return None
         number = next(self._numbers)
         result = asyncio.Future[Result]()
@@ -94,20 +87,20 @@ class Channel:
             EOFError: the other process has ended.
             OSError: the other process has ended.
         """
-        while isinstance(message := await receive_message(self._reader), _Asked | _Answered):
+        while isinstance(message := await receive_message(self.reader), _Asked | _Answered):
             if isinstance(message, _Answered):
                 self._resolve(*message)
                 continue
             task = asyncio.create_task(self._reply(*message))
             self._answering.add(task)
             task.add_done_callback(self._answering.discard)
-            if self._takes_turns:
+            if self.takes_turns:
                 await asyncio.sleep(0)
         return message
 
     def close(self) -> None:
         """End all calls, and close the connection."""
-        self._writer.close()
+        self.writer.close()
         for task in self._answering:
             task.cancel()
         for number in self._waiting:
@@ -119,7 +112,7 @@ class Channel:
 
     async def _reply(self, number: int, call: Call[Any]) -> None:
         try:
-            result = await self._answer(call)
+            result = await self.answer(call)
         except Exception:
             log.exception("the call %s has failed", type(call).__name__)
             result = None

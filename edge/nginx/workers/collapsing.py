@@ -53,21 +53,16 @@ class _Leader:
         return self.followers_left > 0 and time.monotonic() < self.until
 
 
+@dataclass(eq=False, repr=False)
 class Collapser:
-    """The leaders of one worker.
+    """The leaders of one worker."""
 
-    Args:
-        name: of the node.
-        cache: counts followers as its requests.
-        locator: finds the places of viewers.
-        counts: of the worker.
-    """
+    name: str  # of the node
+    cache: NodeCache  # counts followers as its requests
+    locator: Locator  # finds the places of viewers
+    counts: Counts  # of the worker
 
-    def __init__(self, name: str, cache: NodeCache, locator: Locator, counts: Counts) -> None:
-        self._name = name
-        self._cache = cache
-        self._locator = locator
-        self._counts = counts
+    def __post_init__(self) -> None:
         self._leaders: dict[Hashable, _Leader] = {}  # by collapse key
         self._varies = BoundedDict[Hashable, Vary | None](LEADERS_MAX)  # by subject; None: it had no lease
         self._size_bytes = 0
@@ -78,22 +73,22 @@ class Collapser:
         for joins in range(_JOINS_MAX):
             if (vary := self._varies.get(subject, Vary.NOTHING)) is None:
                 break
-            key = transaction.collapse_key(vary, self._locator)
+            key = transaction.collapse_key(vary, self.locator)
             leader = self._leaders.get(key)
             if leader is None or not leader.is_open():
                 return await self._lead(transaction, forward, vary, key)
             has_waited = not leader.result.done()
             if has_waited and not joins and not transaction.decision.refusal:
-                self._cache.counters.collapsed += 1
+                self.cache.counters.collapsed += 1
             reply = await leader.result
             if isinstance(reply, NoReply):
                 if transaction.request.forwarded:  # the origin may accept this viewer's fields
                     break
-                self._counts.followers += 1
+                self.counts.followers += 1
                 return reply
             if (lease := reply.response.lease) and leader.followers_left:
                 if lease.vary != vary:
-                    key = transaction.collapse_key(lease.vary, self._locator)
+                    key = transaction.collapse_key(lease.vary, self.locator)
                 if key == leader.key:
                     self._count_follower(transaction.request, reply, lease, has_waited=has_waited)
                     return self._follow(leader, reply, has_waited=has_waited)
@@ -110,7 +105,7 @@ class Collapser:
         self, transaction: Transaction, forward: Forward, vary: Vary | None, key: Hashable
     ) -> Reply | NoReply:
         """Forward a request. Meanwhile, others with its key for the expected `vary` wait."""
-        self._counts.leaders += 1
+        self.counts.leaders += 1
         leader = _Leader()
         if key and len(self._leaders) < LEADERS_MAX:
             self._leaders[key] = leader
@@ -123,9 +118,7 @@ class Collapser:
             leader.result.set_result(reply)
         if isinstance(reply, Reply):
             if lease := reply.response.lease:
-                leader.key = (
-                    key if lease.vary == vary else transaction.collapse_key(lease.vary, self._locator)
-                )
+                leader.key = key if lease.vary == vary else transaction.collapse_key(lease.vary, self.locator)
             self._remember(transaction.subject, self._offer(leader, reply))
         elif reply is NoReply.FAILED and key and len(self._leaders) < LEADERS_MAX:
             leader.followers_left = math.inf
@@ -171,13 +164,13 @@ class Collapser:
                 if has_waited:
                     headers["Cache-Status"] = status.removesuffix("; collapsed") + "; collapsed"
                 elif reply.is_object and "detail=" not in status:
-                    headers["Cache-Status"] = f'"{self._name}"; hit'
+                    headers["Cache-Status"] = f'"{self.name}"; hit'
             leader.copies[has_waited] = Reply(replace(reply.response, headers=headers))
         return leader.copies[has_waited]
 
     def _count_follower(self, request: Request, reply: Reply, lease: Lease, *, has_waited: bool) -> None:
         """Count a follower wherever its leader was counted."""
-        counts = self._counts
+        counts = self.counts
         counts.followers += 1
         counts.media_followers += request.key.kind in MEDIA
         if lease.number:
@@ -186,7 +179,7 @@ class Collapser:
             counts.edits[name] += 1
         if reply.is_object:
             is_hit = not (has_waited and _is_miss(reply))
-            for counters in (self._cache.counters, self._cache.services.counters_of(request.key.service)):
+            for counters in (self.cache.counters, self.cache.services.counters_of(request.key.service)):
                 counters.requests += 1
                 counters.hits += is_hit
                 counters.served_bytes += len(reply.response.body)

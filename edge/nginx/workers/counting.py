@@ -4,6 +4,7 @@ import math
 import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping
+from dataclasses import KW_ONLY, dataclass
 from functools import lru_cache
 
 from edge.cache.tracks import Tracks
@@ -105,39 +106,24 @@ class ReportedTraffic:
         report.batch = batch
 
 
+@dataclass(eq=False, repr=False)
 class LogCounter:
-    """Takes the lines of a log through the phase `count`, and fills reports.
+    """Takes the lines of a log through the phase `count`, and fills reports."""
 
-    Args:
-        own_user_agent: of requests that the node sends to nginx; they are not counted.
-        viewer_address: finds it from that of the sender and the header of proxies.
-        locator: finds the places of viewers.
-        sampler: selects the CMCD data that are evaluated; None: none are.
-        request_log: gets all requests of viewers; None: there is none.
-        durations: see `HealthMeter`.
-        tracks: has the streams of objects.
-    """
+    own_user_agent: str  # of requests that the node sends to nginx; they are not counted
+    viewer_address: Callable[[str, str], str]  # finds it from that of the sender and the header of proxies
+    locator: Locator  # finds the places of viewers
+    sampler: Sampler | None  # selects the CMCD data that are evaluated; None: none are
+    request_log: RequestLog | None = None  # gets all requests of viewers; None: there is none
+    _: KW_ONLY
+    durations: Callable[[], Mapping[str, float]] = dict  # see `HealthMeter`
+    tracks: Tracks | None = None  # has the streams of objects
 
-    def __init__(
-        self,
-        own_user_agent: str,
-        viewer_address: Callable[[str, str], str],
-        locator: Locator,
-        sampler: Sampler | None,
-        request_log: RequestLog | None = None,
-        *,
-        durations: Callable[[], Mapping[str, float]] = dict,
-        tracks: Tracks | None = None,
-    ) -> None:
-        self._own_user_agent = own_user_agent
-        self._viewer_address = viewer_address
-        self._locator = locator
-        self.sampler = sampler
-        self._request_log = request_log
+    def __post_init__(self) -> None:
         self.counts = Counts()  # of the whole worker
         self.traffic = ReportedTraffic()
-        self.health = HealthMeter(self.traffic.viewers, locator, durations)
-        self.requests = RequestCounter(self.traffic, self.health, tracks or Tracks())
+        self.health = HealthMeter(self.traffic.viewers, self.locator, self.durations)
+        self.requests = RequestCounter(self.traffic, self.health, self.tracks or Tracks())
         self._viewer_sample = ViewerSample()
         self._survey = Survey()
         self._surveyed_at = -math.inf
@@ -151,11 +137,11 @@ class LogCounter:
             if line.is_counted and line.cache_status:
                 counts.by_cache_status[line.cache_status] += 1
             counts.limited += line.status == _LIMITED
-            if line.user_agent == self._own_user_agent or line.for_node:
+            if line.user_agent == self.own_user_agent or line.for_node:
                 continue
             done = self._finished(line)
-            if self._request_log and line.ended_s:
-                self._request_log.add(done, line.ended_s, line.duration_s)
+            if self.request_log and line.ended_s:
+                self.request_log.add(done, line.ended_s, line.duration_s)
             if line.cache_status == SHED:
                 self.requests.on_refused(done.viewer, done.address, done.user_agent, DEGRADED)
             if not line.is_counted:
@@ -185,7 +171,7 @@ class LogCounter:
 
     def _finished(self, line: LogLine) -> Finished:
         path, target, kind, service = _object_of(line.path, line.query, line.service)
-        address = self._viewer_address(line.address, line.forwarded) if line.forwarded else line.address
+        address = self.viewer_address(line.address, line.forwarded) if line.forwarded else line.address
         session = session_id(line.cmcd, line.cmcd_session) if line.cmcd or line.cmcd_session else ""
         values = (line.cmcd_object, line.cmcd_request, line.cmcd_session, line.cmcd_status)
         headers = dict(zip(FIELDS, values, strict=True)) if any(values) else {}
@@ -199,7 +185,7 @@ class LogCounter:
     def _sample(self, done: Finished, now: float) -> None:
         is_sampled = self.sampler and self.sampler.selects_next(now)
         if is_sampled and (sample := sample_of(parse(done.cmcd, done.cmcd_fields), done.address)):
-            self._report.samples.append((self._locator.place_of_address(done.address), sample))
+            self._report.samples.append((self.locator.place_of_address(done.address), sample))
 
 
 def _highest(counts: dict[str, int], size_max: int) -> dict[str, int]:

@@ -2,6 +2,7 @@
 
 import time
 from contextlib import suppress
+from dataclasses import dataclass
 from functools import partial
 
 from msgspec.structs import replace
@@ -30,36 +31,29 @@ from edge.nginx.write_limit import WriteLimiter
 _BUSY = "busy"  # the main process is behind
 
 
+@dataclass(eq=False, repr=False)
 class FillResponder:
-    """Prepares the responses to requests that nginx could not answer from its cache.
+    """Prepares the responses to requests that nginx could not answer from its cache."""
 
-    Args:
-        setup: of the worker.
-        local: its cache.
-        main: the main process, which knows what nginx has.
-        writes: tells it what nginx gets.
-        counts: of the worker.
-    """
+    setup: Setup  # of the worker
+    local: WorkerCache  # its cache
+    main: MainProcess  # the main process, which knows what nginx has
+    writes: WriteLog  # tells it what nginx gets
+    counts: Counts  # of the worker
 
-    def __init__(
-        self, setup: Setup, local: WorkerCache, main: MainProcess, writes: WriteLog, counts: Counts
-    ) -> None:
-        self._session = setup.session
-        self._local = local
-        self._cache = local.cache
-        self._main = main
-        self._writes = writes
-        public = setup.config.public
+    def __post_init__(self) -> None:
+        self._session = self.setup.session
+        self._cache = self.local.cache
+        public = self.setup.config.public
         url = f"{public.scheme}://{as_local(Address.parse(public.bind, 'public.bind'))}"
-        self.prefetcher = Prefetcher(url, setup.own_user_agent)
+        self.prefetcher = Prefetcher(url, self.setup.own_user_agent)
         self._demand = Demand()
-        self._write_limiter = WriteLimiter(setup.config.nginx, time.monotonic)
-        self._counts = counts
+        self._write_limiter = WriteLimiter(self.setup.config.nginx, time.monotonic)
 
     def update(self, update: Update) -> None:
         """Follow a message of the main process, after the cache has."""
         if usage := update.changed.get("usage"):
-            self._write_limiter.update_usage(usage.volume, usage.cache_bytes, self._local.share)
+            self._write_limiter.update_usage(usage.volume, usage.cache_bytes, self.local.share)
         for order in update.orders:
             if isinstance(order, PurgeOrder):
                 self.prefetcher.on_purge(order.purge)
@@ -70,8 +64,8 @@ class FillResponder:
         """Enter what has happened since the last report."""
         report.counts.prefetched, self.prefetcher.fetched = self.prefetcher.fetched, 0
         report.counts.prefetch_errors, self.prefetcher.failed = self.prefetcher.failed, 0
-        report.is_volume_full = self._write_limiter.is_volume_full and self._local.share > 0
-        report.sent, self._writes.sent = self._writes.sent, []
+        report.is_volume_full = self._write_limiter.is_volume_full and self.local.share > 0
+        report.sent, self.writes.sent = self.writes.sent, []
 
     async def prewarm(self, target: str, options: PrewarmOptions) -> PrewarmResult:
         """`NodeCache.prewarm`; nginx then fetches a copy, unless its volume is full."""
@@ -100,7 +94,7 @@ class FillResponder:
         reason = self._reason(request, fill, response, stored) if stored else "status"
         if stored and isinstance(stored.body, LargeBody):
             if self._has_slices(request, fill, stored):
-                await self._main.call(LargeFile(stored.key, large_files.version_tag(stored)))
+                await self.main.call(LargeFile(stored.key, large_files.version_tag(stored)))
                 fields = {IS_LARGE: "1", "Cache-Status": response.headers["Cache-Status"]}
                 return Response(200, ASK_NODE | NO_STORE | fields, stored=stored), None
             reason = reason or "large"  # this process has its slices
@@ -108,7 +102,7 @@ class FillResponder:
 
     def on_sent(self, write: Write, streamed_bytes: int) -> None:
         """A response has ended, complete or not."""
-        self._writes.sent.append(write.response_id.serial)
+        self.writes.sent.append(write.response_id.serial)
         if (more_bytes := streamed_bytes + HEADER_BYTES - write.size_bytes) > 0:
             self._write_limiter.count_write(more_bytes)
 
@@ -122,14 +116,14 @@ class FillResponder:
         if response.is_failure and await self._may_be_stale(key):
             return None, None
         if stored and (tag := large_files.version_tag(stored)) and not stored.personal:
-            has_one_version = await self._main.call(LargeFile(request.key.target, tag))
+            has_one_version = await self.main.call(LargeFile(request.key.target, tag))
             if not response.headers.get("ETag", "").startswith('"'):
                 response.headers["ETag"] = f'"{tag}"'
             response.stored = replace(stored, tags=(*stored.tags, tag))
             if variant and response.status == 206:
                 reason = self._reason(request, fill, Response(200, {}), stored) if has_one_version else _BUSY
         elif stored:
-            await self._main.call(LargeFile(request.key.target, ""))
+            await self.main.call(LargeFile(request.key.target, ""))
             response = large_files.ask_again(request)
         return response, await self._allow_storing(request, response, key, reason)
 
@@ -152,28 +146,28 @@ class FillResponder:
         reason = reason or self._write_limiter.reason_not_stored(size_bytes, urgent=is_urgent)
         if stored and not reason:
             created_at = int(now.unix - stored.age_s(now.monotonic))
-            response_id = ResponseId(self._session, next_serial(self._local.number), created_at)
+            response_id = ResponseId(self._session, next_serial(self.local.number), created_at)
             write = Write(key, size_bytes, response_id, stored.tags, stored.lifetime.stale_if_error_s > 0)
             if not (reason := await self._enter(write, request, stored)):
                 response.headers = storable_headers(response, stored, response_id, now)
                 return write
         if stored or response.is_failure:  # refusals have counters of their own
-            self._counts.not_stored[reason] += 1
+            self.counts.not_stored[reason] += 1
         forbid_storing(request, response, reason)
         return None
 
     async def _enter(self, write: Write, request: Request, stored: StoredResponse) -> str:
         """A worker's side of the `barrier`. Return a reason if nginx must not store the response after all."""
-        if not self._writes.add(write):
+        if not self.writes.add(write):
             return _BUSY
         reason = _BUSY
         with suppress(TimeoutError):
-            await self._main.catch_up()
+            await self.main.catch_up()
             reason = self._if_purged(request, stored)
         if reason:
             self.on_sent(write, 0)
             return reason
-        self._counts.stored += 1
+        self.counts.stored += 1
         self.prefetcher.in_nginx.put(write.key, None)
         return ""
 
@@ -198,12 +192,12 @@ class FillResponder:
 
     async def _may_be_stale(self, key: str, *, is_deleted: bool = False) -> bool:
         """Whether nginx may have an object, and serve it stale. Without an answer, it may."""
-        return await self._main.call(MayBeStale(key, is_deleted)) is not False
+        return await self.main.call(MayBeStale(key, is_deleted)) is not False
 
     def _reason(self, request: Request, fill: Fill, response: Response, stored: StoredResponse) -> str:
         """Why nginx must not store a response, whatever its size; empty if it may."""
         live = self._cache.live
-        rules = self._local.rules
+        rules = self.local.rules
         reason = reason_not_storable(response, stored, fill.key, time.monotonic())
         if reason in ("", "key") and fill.services != rules.services_version:
             return "services"  # nginx knows former ones, with which other requests may lead to the same key

@@ -6,6 +6,7 @@ folders, that may be another worker. And nginx has to forget the objects that a 
 
 import asyncio
 import time
+from dataclasses import dataclass
 
 from edge.cache.fill import FillResult
 from edge.cache.upstream.fetch import Fetch
@@ -25,27 +26,22 @@ _LATEST = 64  # segments of a live playlist
 _SENDING_MAX = 4096
 
 
+@dataclass(eq=False, repr=False)
 class PlaylistExchange:
-    """Sends and receives playlists.
+    """Sends and receives playlists."""
 
-    Args:
-        local: this worker's cache.
-        links: to the other workers.
-        main: the main process.
-        counts: of this worker.
-    """
+    local: WorkerCache  # this worker's cache
+    links: Links  # to the other workers
+    main: Channel  # the main process
+    counts: Counts  # of this worker
 
-    def __init__(self, local: WorkerCache, links: Links, main: Channel, counts: Counts) -> None:
-        self._local = local
-        self._cache = local.cache
-        self._links = links
-        self._main = main
+    def __post_init__(self) -> None:
+        self._cache = self.local.cache
         self._cache.fills.on_playlist = self._on_filled
         self._cache.on_new_content = lambda purge: self._tell_main(NewContent(purge))
         self._cache.streams.announce_restart = lambda purge: self._tell_main(Restart(purge))
         self._purging: set[asyncio.Task[None]] = set()
         self._sending: dict[asyncio.Task[None], str] = {}  # with the target
-        self._counts = counts
 
     async def wait(self, target: str) -> None:
         """Wait a moment until the other processes have acted on a playlist."""
@@ -62,7 +58,7 @@ class PlaylistExchange:
         )  # fmt: skip
         cache.streams.on_name(key.path, version.stream)
         cache.fills.learn(key, stored)
-        self._local.enforcer.learn(key.target, stored)
+        self.local.enforcer.learn(key.target, stored)
         await self.wait("")
 
     def close(self) -> None:
@@ -71,18 +67,18 @@ class PlaylistExchange:
             task.cancel()
 
     def _tell_main(self, call: NewContent | Restart) -> None:
-        task = asyncio.create_task(self._main.call(call, _WAIT_S))
+        task = asyncio.create_task(self.main.call(call, _WAIT_S))
         self._purging.add(task)
         task.add_done_callback(self._purging.discard)
 
     def _on_filled(self, fetch: Fetch, result: FillResult) -> None:
         key = fetch.key
         stored = result.response
-        snapshot = self._local.snapshot
+        snapshot = self.local.snapshot
         names_streams = isinstance(stored.playlist, MultivariantPlaylist) and len(snapshot.shares) > 1
         if names_streams or (snapshot.gate.is_degraded and self._cache.live.is_recording(key.target)):
-            self._local.report_now()  # another process needs that for the viewer's next request
-        others = self._workers_of_media(key.target, stored.playlist) - {self._local.number}
+            self.local.report_now()  # another process needs that for the viewer's next request
+        others = self._workers_of_media(key.target, stored.playlist) - {self.local.number}
         if not (others and isinstance(stored.body, bytes)):
             return
         stream = self._cache.streams.name_of(key.path)
@@ -91,7 +87,7 @@ class PlaylistExchange:
         )
         for worker in others:
             if len(self._sending) >= _SENDING_MAX:
-                self._counts.playlist_errors += 1
+                self.counts.playlist_errors += 1
                 continue
             task = asyncio.create_task(self._send(worker, version))
             self._sending[task] = key.target
@@ -99,11 +95,11 @@ class PlaylistExchange:
 
     async def _send(self, worker: int, version: NewPlaylist) -> None:
         await self.wait("")  # or it might fill a segment just before the purge
-        if not await self._links.call(worker, version):
-            self._counts.playlist_errors += 1
+        if not await self.links.call(worker, version):
+            self.counts.playlist_errors += 1
 
     def _workers_of_media(self, target: str, playlist: Playlist | None) -> set[int]:
-        workers = len(self._local.snapshot.shares)
+        workers = len(self.local.snapshot.shares)
         if isinstance(playlist, Mpd):  # its templates may lead to any folder below it
             return set(range(workers)) if playlist.live and not playlist.is_patch else set()
         if workers == 1 or not isinstance(playlist, MediaPlaylist):
@@ -113,4 +109,4 @@ class PlaylistExchange:
         uris = [media.uri for media in segments + parts + playlist.init_sections]
         uris += [tag.text("URI") for tag in playlist.keys[-_LATEST:] + playlist.preload_hints]
         by_folder = {uri[: path_of(uri).rfind("/") + 1]: uri for uri in uris}
-        return {self._local.worker_of(linked_target(target, uri)) for uri in by_folder.values()}
+        return {self.local.worker_of(linked_target(target, uri)) for uri in by_folder.values()}

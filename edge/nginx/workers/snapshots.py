@@ -2,6 +2,7 @@
 
 import logging
 import math
+from dataclasses import KW_ONLY, dataclass
 
 from edge.cache.reports import origin_snapshot
 from edge.decide.overload.policy import is_last_resort
@@ -20,41 +21,23 @@ from edge.public.viewers.geo import Locator
 from edge.state.view import ClusterView
 
 
+@dataclass(eq=False, repr=False)
 class Snapshots:
-    """Creates `Rules` and `Snapshot`.
+    """Creates `Rules` and `Snapshot`."""
 
-    Args:
-        gossip: knows the members and the keys.
-        caches: of the workers.
-        overload: has the policy and the caps.
-        ladders: as new sessions have got them.
-        peer_tls: how this process verifies other nodes.
-        authorizer: has the keys of tokens.
-        node_urls: by which tokens may name nodes.
-        locator: has the sites.
-    """
+    gossip: GossipNode  # knows the members and the keys
+    caches: WorkerCaches  # of the workers
+    _: KW_ONLY
+    overload: Overload  # has the policy and the caps
+    ladders: VariantIndex  # as new sessions have got them
+    peer_tls: ClientTls  # how this process verifies other nodes
+    authorizer: Authorizer  # has the keys of tokens
+    node_urls: NodeUrls  # by which tokens may name nodes
+    locator: Locator  # has the sites
 
-    def __init__(
-        self,
-        gossip: GossipNode,
-        caches: WorkerCaches,
-        *,
-        overload: Overload,
-        ladders: VariantIndex,
-        peer_tls: ClientTls,
-        authorizer: Authorizer,
-        node_urls: NodeUrls,
-        locator: Locator,
-    ) -> None:
-        self._guard = authorizer.tokens
-        self._node_urls = node_urls
-        self._locator = locator
-        self._gossip = gossip
-        self._caches = caches
-        self._overload = overload
-        self._ladders = ladders
-        self._peer_tls = peer_tls
-        self._view = self._seen = gossip.view()
+    def __post_init__(self) -> None:
+        self._guard = self.authorizer.tokens
+        self._view = self._seen = self.gossip.view()
         self._roles = _roles(self._view)
         self._sent_ladders: dict[str, Ladder] = {}
         self._divided: tuple[float, dict[int, float]] = (math.inf, {})  # a rate of sessions, and its shares
@@ -68,24 +51,24 @@ class Snapshots:
         """As of now, without their version and the number of workers."""
         return Rules(
             protection=services.protection,
-            table=self._caches.services.table,
-            credentials=self._caches.origins.credentials,
+            table=self.caches.services.table,
+            credentials=self.caches.origins.credentials,
             services_version=services.version,
             keys=self._guard.verifiers.contents if self._guard else {},
-            ring=self._gossip.keys.ring,
-            node_urls=self._node_urls() if self._guard else {},
-            sites=self._locator.sites,
+            ring=self.gossip.keys.ring,
+            node_urls=self.node_urls() if self._guard else {},
+            sites=self.locator.sites,
             has_started=vouching.has_started,
             has_revocations=vouching.has_revocations,
             is_volume_full=is_volume_full,
-            clock_error_s=self._gossip.clock_error_s,
+            clock_error_s=self.gossip.clock_error_s,
         )
 
     def take(self, usage: CacheUsage, gate: GateSnapshot) -> Snapshot:
         """As of now; the arguments are fields of it."""
-        overload = self._overload
-        caches = self._caches
-        keys = self._gossip.keys
+        overload = self.overload
+        caches = self.caches
+        keys = self.gossip.keys
         view = self._view_for_fills()
         loggers = [
             logger
@@ -96,8 +79,8 @@ class Snapshots:
         return Snapshot(
             view=view,
             rings={node.name: keys.ring_for(node.name) for node in view.nodes} if keys.ring.keys[1:] else {},
-            wall_offset_s=round(self._gossip.wall_s(0.0), 1),
-            peer_tls=id(self._peer_tls.context),
+            wall_offset_s=round(self.gossip.wall_s(0.0), 1),
+            peer_tls=id(self.peer_tls.context),
             origins=origin_snapshot(caches),
             durations=dict(caches.live.durations),
             stuck_streams=frozenset(caches.stuck_streams()),
@@ -112,20 +95,20 @@ class Snapshots:
 
     def _session_rates(self) -> dict[int, float]:
         """Each worker's share, by its viewers: behind a proxy that is not trusted, one worker gets them all."""
-        per_s = self._overload.judge.session_rate.per_s
+        per_s = self.overload.judge.session_rate.per_s
         if per_s != self._divided[0]:
-            weights = {worker: report.viewers + 1 for worker, report in self._caches.workers.reports.items()}
+            weights = {worker: report.viewers + 1 for worker, report in self.caches.workers.reports.items()}
             total = sum(weights.values())
             self._divided = per_s, {worker: per_s * weight / total for worker, weight in weights.items()}
         return self._divided[1]
 
     def _needed_ladders(self) -> dict[str, Ladder]:
-        has_caps = self._overload.caps.zone_kbps is not None or self._overload.caps.withdrawn
-        return dict(self._ladders.playlists) if has_caps else {}
+        has_caps = self.overload.caps.zone_kbps is not None or self.overload.caps.withdrawn
+        return dict(self.ladders.playlists) if has_caps else {}
 
     def _view_for_fills(self) -> ClusterView:
         """A view that leads to the same sources as the current one. Loads change far too often to send each."""
-        if (view := self._gossip.view()) is not self._seen:
+        if (view := self.gossip.view()) is not self._seen:
             self._seen = view
             if (roles := _roles(view)) != self._roles:
                 self._view = view

@@ -5,6 +5,7 @@ import math
 import time
 from collections import Counter
 from collections.abc import Callable
+from dataclasses import KW_ONLY, dataclass
 
 from edge.http.observer import Observer
 from edge.http.response import Lease
@@ -26,40 +27,21 @@ CROWD_RATE = 500.0
 _CROWDED_S = 30.0
 
 
+@dataclass(eq=False, repr=False)
 class Totals:
-    """What all workers have reported.
+    """What all workers have reported."""
 
-    Args:
-        cache: has the counters of services, and knows which streams are watched.
-        traffic: gets requests and viewers.
-        overload: gets the numbers of new sessions and of refused recordings.
-        quality: gets CMCD data.
-        authorizer: counts tokens and refused viewers.
-        edits: see `Editor.counts`.
-        log_lines: counts the lines of the access log, by result.
-        observer: counts spans.
-    """
+    cache: WorkerCaches  # has the counters of services, and knows which streams are watched
+    traffic: Traffic  # gets requests and viewers
+    overload: Overload  # gets the numbers of new sessions and of refused recordings
+    authorizer: Authorizer  # counts tokens and refused viewers
+    _: KW_ONLY
+    quality: QualityMonitor  # gets CMCD data
+    edits: Counter[str]  # see `Editor.counts`
+    log_lines: dict[str, int]  # counts the lines of the access log, by result
+    observer: Observer  # counts spans
 
-    def __init__(
-        self,
-        cache: WorkerCaches,
-        traffic: Traffic,
-        overload: Overload,
-        authorizer: Authorizer,
-        *,
-        quality: QualityMonitor,
-        edits: Counter[str],
-        log_lines: dict[str, int],
-        observer: Observer,
-    ) -> None:
-        self._cache = cache
-        self._traffic = traffic
-        self._overload = overload
-        self._quality = quality
-        self._authorizer = authorizer
-        self._edits = edits
-        self._log_lines = log_lines
-        self._observer = observer
+    def __post_init__(self) -> None:
         self._counts = Counts()
         self._lease_numbers = itertools.count(1)
         self._lease_counters = BoundedDict[int, tuple[Callable[[int], None], ...]](_LEASES_MAX)
@@ -119,29 +101,29 @@ class Totals:
     def add(self, worker: int, report: Report) -> None:
         """Count a report of the worker with a number."""
         now = time.monotonic()
-        self._traffic.set_viewers(worker, report.viewers, report.arrived)
-        self._traffic.record_batch(report.batch, now)
+        self.traffic.set_viewers(worker, report.viewers, report.arrived)
+        self.traffic.record_batch(report.batch, now)
         for folder in report.watched:
-            self._cache.live.on_viewer_request(folder)
+            self.cache.live.on_viewer_request(folder)
         self._watched.update(report.watched)
         self._media_followers.add(report.counts.media_followers, now)
         if self._media_followers.rate(now) >= CROWD_RATE:
             self._crowded_until = now + _CROWDED_S
         for place, sample in report.samples:
-            self._quality.add(place, sample)
-        services = self._cache.services
+            self.quality.add(place, sample)
+        services = self.cache.services
         for name, (hits, size_bytes) in report.service_hits.items():
             if counters := services.counters.get(name) if name else services.others:
                 counters.requests += hits
                 counters.hits += hits
                 counters.served_bytes += size_bytes
-        self._overload.session_queue.add_arrivals(report.arrivals)
+        self.overload.session_queue.add_arrivals(report.arrivals)
         self._count_earlier_log(worker, report.counts)
         self._add_counts(report.counts)
 
     def update(self, nginx_requests: int) -> None:
         """Send all workers the watched folders. Count the lines that nginx could not log for its total of requests."""
-        workers = self._cache.workers
+        workers = self.cache.workers
         if self._watched:
             workers.tell(Watched(dict(self._watched)))
             self._watched.clear()
@@ -165,13 +147,13 @@ class Totals:
             for counter in self._lease_counters.get(number, ()):
                 counter(followers)
         self._counts.add(counts)
-        self._overload.shed["recorded"] += counts.by_cache_status[SHED]
-        self._traffic.tokens.overflowed += counts.overflowed_tokens
-        add_by_label(self._edits, counts.edits)
-        add_by_label(self._log_lines, counts.operators_log)
-        add_by_label(self._authorizer.places.refused, counts.refused_places)
-        if guard := self._authorizer.tokens:
+        self.overload.shed["recorded"] += counts.by_cache_status[SHED]
+        self.traffic.tokens.overflowed += counts.overflowed_tokens
+        add_by_label(self.edits, counts.edits)
+        add_by_label(self.log_lines, counts.operators_log)
+        add_by_label(self.authorizer.places.refused, counts.refused_places)
+        if guard := self.authorizer.tokens:
             add_by_label(guard.refused, counts.refused_tokens)
             guard.verifiers.verified_elsewhere += counts.verified_tokens
         for outcome, count in counts.spans.items():
-            self._observer.add_count(outcome, count)
+            self.observer.add_count(outcome, count)

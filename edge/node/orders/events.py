@@ -8,6 +8,7 @@ import time
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import KW_ONLY, dataclass
 from functools import partial
 from itertools import product
 from typing import Any
@@ -63,37 +64,21 @@ HasEffect = Mapping[OrderType[Any], Callable[[Any], bool]]  # for each type that
 SaveElsewhere = Callable[[Durable], Awaitable[str]]  # returns why it has failed; empty if it has not
 
 
+@dataclass(eq=False, repr=False)
 class DurableEvents:
-    """The durable events and purges of one node.
+    """The durable events and purges of one node."""
 
-    Args:
-        node: the gossip core, which distributes them.
-        purges: carries out purges here.
-        cdns: carries them out at other CDNs.
-        store: stores all of them.
-        flush: sends pending datagrams.
-        target_of: finds the object behind a URL; it also gets the name of the field, for errors.
-        save_elsewhere: a further place for events, outside this machine.
-    """
+    node: GossipNode  # the gossip core, which distributes them
+    purges: PurgeRunner  # carries out purges here
+    cdns: CdnPurges  # carries them out at other CDNs
+    store: OrderStore  # stores all of them
+    flush: Callable[[], None]  # sends pending datagrams
+    _: KW_ONLY
+    # Finds the object behind a URL; it also gets the name of the field, for errors.
+    target_of: Callable[[str, str], str]
+    save_elsewhere: SaveElsewhere | None = None  # a further place for events, outside this machine
 
-    def __init__(
-        self,
-        node: GossipNode,
-        purges: PurgeRunner,
-        cdns: CdnPurges,
-        store: OrderStore,
-        flush: Callable[[], None],
-        *,
-        target_of: Callable[[str, str], str],
-        save_elsewhere: SaveElsewhere | None = None,
-    ) -> None:
-        self._node = node
-        self._purges = purges
-        self._cdns = cdns
-        self._store = store
-        self._flush = flush
-        self.target_of = target_of
-        self._save_elsewhere = save_elsewhere
+    def __post_init__(self) -> None:
         self._handlers: list[tuple[OrderType[Any], Handler]] = []
         self.failures = 0  # exceptions in handlers
         self.origins: Counter[str] = Counter()  # processed events and purges, by the node that created them
@@ -104,20 +89,20 @@ class DurableEvents:
 
     def orders[Value](self, order_type: OrderType[Value]) -> list[Value]:
         """The latest order of each key of a type, the oldest first."""
-        return order_type.read_all(self._node.durables())
+        return order_type.read_all(self.node.durables())
 
     def process(self) -> None:
         """Process all new events and purges. Each is acknowledged once it would survive a restart."""
-        self._cdns.process()
-        self._purges.process()
-        events = list(iter(self._node.next_durable, None))  # all at once, because `flush` calls this again
+        self.cdns.process()
+        self.purges.process()
+        events = list(iter(self.node.next_durable, None))  # all at once, because `flush` calls this again
         for event in events:
             if event.kind is EventKind.PURGE:
-                self._purges.apply_event(event, partial(self._confirm, event))
+                self.purges.apply_event(event, partial(self._confirm, event))
             else:
                 self.count(event.origin)
                 self._call_handlers(event)
-                self._store.when_stored(partial(self._confirm, event))
+                self.store.when_stored(partial(self._confirm, event))
 
     def create_purge(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Create purges from one of `KINDS` or `BATCHES`, and perhaps `soft` and `ttl_s`: all of them, or none.
@@ -145,7 +130,7 @@ class DurableEvents:
         """
         with suppress(TimeoutError):
             async with asyncio.timeout(APPLY_TIMEOUT_S):
-                await self._purges.wait_for_room(len(orders))
+                await self.purges.wait_for_room(len(orders))
         return self._create_purges(orders)
 
     def create_user_event(self, fields: dict[str, Any]) -> dict[str, Any]:
@@ -173,7 +158,7 @@ class DurableEvents:
                 kind.name.lower(), f"has {len(key)} characters", f"use at most {PATH_MAX_BYTES}"
             )
         ttl_s = order_type.ttl_s if ttl_s is None else ttl_s
-        return self._on_created(self._node.create_event(kind, key, body, ttl_s, time.monotonic()))
+        return self._on_created(self.node.create_event(kind, key, body, ttl_s, time.monotonic()))
 
     def create_change[Value](self, order_type: OrderType[Value], change: Value) -> dict[str, Any]:
         """As `create`, for an operator's change of the configuration. These last, so their number is limited.
@@ -185,7 +170,7 @@ class DurableEvents:
         key, body = order_type.write(change)
         if len(body.encode()) > BODY_MAX_BYTES:
             raise ConfigError("settings", f"have more than {BODY_MAX_BYTES} bytes", "use shorter ones")
-        keys = {event.key for event in self._node.durables() if order_type.read(event)}
+        keys = {event.key for event in self.node.durables() if order_type.read(event)}
         if len(keys) >= CHANGES_MAX and key not in keys:
             text = f"{len(keys)} changes are stored already; put them into the configuration"
             raise EventRejectedError(f"{text}, and wait until some expire")
@@ -199,7 +184,7 @@ class DurableEvents:
         At most `count_max` events of the type may exist, so that operators' orders have room in the log.
         """
         key, body = order_type.write(order)
-        others = sum(order_type.holds(event) and event.key != key for event in self._node.durables())
+        others = sum(order_type.holds(event) and event.key != key for event in self.node.durables())
         try:
             if others >= count_max or len(body.encode()) > BODY_MAX_BYTES:
                 raise EventRejectedError("there are too many such events, or the names are too long")
@@ -217,10 +202,10 @@ class DurableEvents:
 
     def renew(self, has_effect: HasEffect, wall_s: float) -> None:
         """Renew the orders that still have an effect and would expire soon, if this is the first live member."""
-        if min((node.name for node in self._node.view().alive), default="") != self.node_name:
+        if min((node.name for node in self.node.view().alive), default="") != self.node_name:
             return
         expiring = [
-            event for event in self._node.durables() if event.expires_ms / 1000 - wall_s < _RENEW_BELOW_S
+            event for event in self.node.durables() if event.expires_ms / 1000 - wall_s < _RENEW_BELOW_S
         ]
         renewed = (order_type for order_type in ORDER_TYPES if order_type.renewal is Renewal.CLUSTER)
         for order_type, event in product(renewed, expiring):
@@ -230,7 +215,7 @@ class DurableEvents:
                 with suppress(EventRejectedError):  # it will be tried again
                     now = time.monotonic()
                     self._on_created(
-                        self._node.create_event(event.kind, event.key, event.body, TTL_MAX_S, now)
+                        self.node.create_event(event.kind, event.key, event.body, TTL_MAX_S, now)
                     )
 
     def forget_member(self, fields: dict[str, Any]) -> dict[str, Any]:
@@ -240,11 +225,11 @@ class DurableEvents:
             ConfigError: there is no such member, or it is alive.
             EventRejectedError: the event log is full.
         """
-        return self._on_created(self._node.forget_member(fields["name"], time.monotonic()))
+        return self._on_created(self.node.forget_member(fields["name"], time.monotonic()))
 
     def minority_reason(self) -> str:
         """Why this node may be on the minority side of a partition; empty if it is not."""
-        partition = self._node.view().partition
+        partition = self.node.view().partition
         if partition is None or partition.majority:
             return ""
         count = len(partition.island)
@@ -255,7 +240,7 @@ class DurableEvents:
 
     async def acknowledge(self, created: dict[str, Any]) -> dict[str, Any]:
         """Wait until what was just created is stored, and a purge applied. Return its description for the response."""
-        entries = entries_of(self._node, created.get("purge_id", ""))
+        entries = entries_of(self.node, created.get("purge_id", ""))
         event = None if entries else self._find(created["kind"], created["key"])
         if event and not is_stored(event):
             return created
@@ -267,19 +252,17 @@ class DurableEvents:
         if entries:  # meanwhile, more nodes may have acknowledged it
             created = created | self._purges_json(entries)
         elif event:
-            created = created | event_json(self._node, event)
+            created = created | event_json(self.node, event)
         if not (disk_problem or other_problem):
             return created | {"stored": True}
         problems = "; ".join(filter(None, (disk_problem, other_problem)))
-        has_failed = (
-            bool(other_problem) or self._store.is_configured
-        )  # a node without a folder has not failed
+        has_failed = bool(other_problem) or self.store.is_configured  # a node without a folder has not failed
         return created | {"stored": False, "not_stored": problems, "store_failed": has_failed}
 
     async def finish(self) -> None:
         """Wait a moment until all purges so far are applied, at the end of the process."""
-        await self._wait_until_applied(self._node.purges.streams.serial)
-        self._purges.close()
+        await self._wait_until_applied(self.node.purges.streams.serial)
+        self.purges.close()
 
     def to_json(self) -> list[dict[str, Any]]:
         """All current events and the latest purges, oldest first, each with the nodes that have acknowledged it."""
@@ -287,22 +270,22 @@ class DurableEvents:
 
     def events_json(self) -> list[dict[str, Any]]:
         """As `to_json`, but only durable events."""
-        return [event_json(self._node, event) for event in self._node.durables()]
+        return [event_json(self.node, event) for event in self.node.durables()]
 
     def find_purges(self, ident: str) -> list[dict[str, Any]]:
         """As `to_json`, but only the purges with this `purge_id`, if this node keeps them."""
-        return [self._purges_json(entries)] if (entries := entries_of(self._node, ident)) else []
+        return [self._purges_json(entries)] if (entries := entries_of(self.node, ident)) else []
 
     def changes_since(self, known: frozenset[object]) -> tuple[list[dict[str, Any]], frozenset[object]]:
         """What is not in `known`, as in `to_json`; and the value of `known` for the next call."""
-        entries = self._node.purges.latest(LISTED_MAX, time.monotonic())
+        entries = self.node.purges.latest(LISTED_MAX, time.monotonic())
         copied = {(entry.record.origin, entry.record.at) for entry in entries}
         events = [
             event
-            for event in self._node.durables()
+            for event in self.node.durables()
             if event.kind is not EventKind.PURGE or (event.origin, event.at) not in copied
         ]
-        new = [event_json(self._node, event) for event in events if event not in known]
+        new = [event_json(self.node, event) for event in events if event not in known]
         new += [self._purges_json([entry]) for entry in entries if entry.serial not in known]
         new.sort(key=lambda event: event["time"])
         return new, frozenset((*events, *(entry.serial for entry in entries)))
@@ -314,18 +297,18 @@ class DurableEvents:
 
     def wall_s(self) -> float:
         """The cluster's time, by which events expire; seconds since 1970."""
-        return self._node.wall_s(time.monotonic())
+        return self.node.wall_s(time.monotonic())
 
     @property
     def node_name(self) -> str:
         """Name of this node."""
-        return self._node.member.name
+        return self.node.member.name
 
     def _on_created(self, event: Durable) -> dict[str, Any]:
         """Process an event that this node has created, and describe it."""
         self.process()
-        self._flush()
-        return event_json(self._node, event)
+        self.flush()
+        return event_json(self.node, event)
 
     def _orders(self, fields: dict[str, Any]) -> Iterator[Order]:
         soft = fields.get("soft", False)
@@ -338,52 +321,52 @@ class DurableEvents:
             purge = Purge(what, inside, soft)
             if len(key := f"{what}:{purge.value}") > PURGE_MAX_BYTES:
                 raise ConfigError(what, f"has {len(key)} characters", f"use at most {PURGE_MAX_BYTES}")
-            yield Order(key, SOFT if soft else HARD, ttl_s, self._cdns.names_for(purge))
+            yield Order(key, SOFT if soft else HARD, ttl_s, self.cdns.names_for(purge))
 
     def _create_purges(self, orders: list[Order]) -> dict[str, Any]:
-        entries = self._node.purges.create(orders, time.monotonic())
+        entries = self.node.purges.create(orders, time.monotonic())
         self.process()
-        self._flush()
+        self.flush()
         return self._purges_json(entries)
 
     def _purges_json(self, entries: list[Entry]) -> dict[str, Any]:
-        cdns = self._cdns.describe(entry.record for entry in entries)
-        return purge_json(self._node, entries[-1], len(entries)) | {"cdns": cdns}
+        cdns = self.cdns.describe(entry.record for entry in entries)
+        return purge_json(self.node, entries[-1], len(entries)) | {"cdns": cdns}
 
     def _find(self, kind: str, key: str) -> Durable | None:
         return next(
-            (event for event in self._node.durables() if (event.kind.name.lower(), event.key) == (kind, key)),
+            (event for event in self.node.durables() if (event.kind.name.lower(), event.key) == (kind, key)),
             None,
         )
 
     async def _wait_until_stored(self) -> str:
         """Return why the orders so far are not stored; empty once they are."""
         stored = asyncio.Event()
-        self._store.when_stored(stored.set)
+        self.store.when_stored(stored.set)
         try:
             async with asyncio.timeout(STORE_TIMEOUT_S):
                 await stored.wait()
         except TimeoutError:
             return f"this node's disk has not stored it within {STORE_TIMEOUT_S:g} s"
-        return self._store.problem
+        return self.store.problem
 
     async def _wait_for_turn(self, serial: int) -> None:
         with suppress(TimeoutError):
             async with asyncio.timeout(TURN_TIMEOUT_S):
-                await self._purges.wait_until_taken(serial)
+                await self.purges.wait_until_taken(serial)
         await self._wait_until_applied(serial)
 
     async def _wait_until_applied(self, serial: int) -> None:
         with suppress(TimeoutError):
             async with asyncio.timeout(APPLY_TIMEOUT_S):
-                await self._purges.wait_until_applied(serial)
+                await self.purges.wait_until_applied(serial)
 
     async def _save(self, event: Durable | None) -> str:
-        return await self._save_elsewhere(event) if event and self._save_elsewhere else ""
+        return await self.save_elsewhere(event) if event and self.save_elsewhere else ""
 
     def _confirm(self, event: Durable) -> None:
-        self._node.confirm_durable(event, time.monotonic())
-        self._flush()
+        self.node.confirm_durable(event, time.monotonic())
+        self.flush()
 
     def _call_handlers(self, event: Durable) -> None:
         for order_type, handler in self._handlers:

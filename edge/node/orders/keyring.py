@@ -10,6 +10,7 @@ import logging
 import pathlib
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from edge.config import Config
 from edge.decide.orders.table import KEY_COMMANDS
@@ -29,34 +30,25 @@ CHECK_EVERY_S = 1.0
 _HEADER = "# Gossip keys, one per line; the first one encrypts. Written by this node after `edge keys`.\n"
 
 
+@dataclass(eq=False, repr=False)
 class KeyringManager:
     """Manages the keys of one node.
-
-    Args:
-        node: the gossip core, which uses the keys.
-        config: names the keys file; without one the keys cannot be changed.
-        events: delivers key commands.
-        on_event: called for each failure.
 
     Raises:
         ConfigError: the keys file cannot be used.
     """
 
-    def __init__(
-        self,
-        node: GossipNode,
-        config: Config,
-        events: DurableEvents,
-        on_event: Callable[[GossipEvent], None],
-    ) -> None:
-        self.node = node
-        self.cluster = config.node.cluster
-        self.path = pathlib.Path(config.gossip.keys_file) if config.gossip.keys_file else None
+    node: GossipNode  # the gossip core, which uses the keys
+    config: Config  # names the keys file; without one the keys cannot be changed
+    events: DurableEvents  # delivers key commands
+    on_event: Callable[[GossipEvent], None]  # called for each failure
+
+    def __post_init__(self) -> None:
+        self.cluster = self.config.node.cluster
+        self.path = pathlib.Path(self.config.gossip.keys_file) if self.config.gossip.keys_file else None
         self.file_error = ""  # why the current file is not used
         self.unsaved = ""  # why the keys in use are not in the file
-        self._config = config
-        self._on_event = on_event
-        self._file_ring = node.keys.ring  # the keys in the file
+        self._file_ring = self.node.keys.ring  # the keys in the file
         self._installed: dict[int, bytes] = {}  # by key id: keys from commands
         # By key id: install commands that cannot be decrypted yet.
         self._encrypted: dict[int, KeyCommand] = {}
@@ -65,8 +57,8 @@ class KeyringManager:
         self._retry = False  # a command could not be executed yet
         self.command_failures = 0  # key commands that could not be used
         self._watcher = FileWatcher()
-        self._file = self._watcher.add((config.gossip.keys_file,), self._read_file)
-        events.subscribe(KEY_COMMANDS, self._on_command)
+        self._file = self._watcher.add((self.config.gossip.keys_file,), self._read_file)
+        self.events.subscribe(KEY_COMMANDS, self._on_command)
 
     @property
     def reloads(self) -> int:
@@ -109,7 +101,7 @@ class KeyringManager:
             ConfigError: the file is invalid, or its keys cannot be used now.
         """
         try:
-            self._use_file_ring(read_ring(self._config))
+            self._use_file_ring(read_ring(self.config))
         except ConfigError as error:
             self.file_error = str(error)
             self._report(f"the keys file cannot be used, the previous keys stay in use: {error}")
@@ -227,4 +219,4 @@ class KeyringManager:
         self._report(text)
 
     def _report(self, text: str) -> None:
-        self._on_event(GossipEvent("keys", self.node.member.name, text, time.monotonic()))
+        self.on_event(GossipEvent("keys", self.node.member.name, text, time.monotonic()))

@@ -4,6 +4,7 @@ import asyncio
 import logging
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import partial
 
 from edge.cache.backend import Purges
@@ -25,30 +26,18 @@ BACKLOG_MAX = 4096  # of the cache, which replaces twice as many by one purge of
 _IDENTS_MAX = 8192  # as many as the largest event log holds
 
 
+@dataclass(eq=False, repr=False)
 class PurgeRunner:
-    """Carries out the purges of all nodes at this one.
+    """Carries out the purges of all nodes at this one."""
 
-    Args:
-        node: the gossip core, which has the streams.
-        cache: carries out a purge.
-        store: stores the streams, and has the revocations.
-        flush: sends pending datagrams.
-        on_applied: gets the name of the node that has accepted a purge.
-    """
+    node: GossipNode  # the gossip core, which has the streams
+    cache: Purges  # carries out a purge
+    store: OrderStore  # stores the streams, and has the revocations
+    flush: Callable[[], None]  # sends pending datagrams
+    on_applied: Callable[[str], None]  # gets the name of the node that has accepted a purge
 
-    def __init__(
-        self,
-        node: GossipNode,
-        cache: Purges,
-        store: OrderStore,
-        flush: Callable[[], None],
-        on_applied: Callable[[str], None],
-    ) -> None:
-        self._node = node
-        self._purges = node.purges
-        self._cache = cache
-        self._store = store
-        self._flush = flush
+    def __post_init__(self) -> None:
+        self._purges = self.node.purges
         # A purge may arrive twice: in its stream, and copied into a durable event.
         self._idents = BoundedDict[str, None](_IDENTS_MAX)
         self._taken: Entry | None = None  # the last one
@@ -56,12 +45,11 @@ class PurgeRunner:
         self._is_confirming = False
         self._changed = asyncio.Event()
         self._unlogged: list[tuple[PurgeRecord, int]] = []  # with the number of objects
-        self._on_applied = on_applied
         self.is_current = False  # the cache holds nothing that was purged before this process started
 
     def start(self, restored: Restored, *, has_objects: bool, expects_others: bool) -> None:
         """Begin, with what the store has. `has_objects`: the cache has some of an earlier process."""
-        node = self._node
+        node = self.node
         now = time.monotonic()
         had_peers = bool(restored.peers) or restored.is_lost
         node.restore_events(restored.events, now)
@@ -79,29 +67,29 @@ class PurgeRunner:
 
     async def catch_up(self) -> None:
         """Wait until this process's cache has applied all purges that the node missed. nginx's follows."""
-        await self._until(lambda: self._node.caught_up_at is not None)
-        if not self._node.view().alive[1:]:
-            self._store.forget_peers()
+        await self._until(lambda: self.node.caught_up_at is not None)
+        if not self.node.view().alive[1:]:
+            self.store.forget_peers()
         serial = self._purges.streams.serial
         self.process()
         await self.wait_until_taken(serial)
-        self._cache.when_recorded(partial(setattr, self, "is_current", True))
+        self.cache.when_recorded(partial(setattr, self, "is_current", True))
 
     def process(self) -> None:
         """Apply new purges: some at once, the others in slices."""
-        self._store.on_change()
+        self.store.on_change()
         self._changed.set()
         if self._timer is None and self._purges.taken < self._purges.streams.serial:
             self._apply_slice()
 
     def apply_event(self, event: Durable, then: Callable[[], None]) -> None:
         """Apply a purge that came as a durable event, and call `then` once it would survive a restart."""
-        if (count := self._apply(event, self._node.wall_s(time.monotonic()) - event.created_s)) is not None:
+        if (count := self._apply(event, self.node.wall_s(time.monotonic()) - event.created_s)) is not None:
             log.info(
                 "purged %s (%s): %d objects, requested at %s",
                 *(without_secrets(event.key), event.body, count, event.origin),
             )
-        self._cache.when_recorded(then)
+        self.cache.when_recorded(then)
 
     async def wait_for_room(self, count: int) -> None:
         """Wait until the node can accept so many purges."""
@@ -132,10 +120,10 @@ class PurgeRunner:
             now - entry.ordered_at > LATE_S for entry in self._purges.streams.after(self._purges.taken, 1)
         )
         count_max = HURRIED_SLICE if is_late or not self.is_current else SLICE
-        for entry in self._purges.take(count_max if self._cache.backlog < BACKLOG_MAX else 0):
+        for entry in self._purges.take(count_max if self.cache.backlog < BACKLOG_MAX else 0):
             self._taken = entry
             record = entry.record
-            if ids := self._store.revocations.apply(record):
+            if ids := self.store.revocations.apply(record):
                 log.info(
                     "ids of tokens or subscribers: %d %s, requested at %s",
                     ids,
@@ -143,7 +131,7 @@ class PurgeRunner:
                     record.origin,
                 )
             if record.is_gap:
-                count: int | None = self._cache.purge(
+                count: int | None = self.cache.purge(
                     revalidate_all(record.body != SOFT), "", now - entry.ordered_at
                 )
                 log.warning("this node may have missed purges, so it revalidates all %d objects", count)
@@ -162,7 +150,7 @@ class PurgeRunner:
         if (ident := ident_of(order)) in self._idents:
             return None
         self._idents.put(ident, None)
-        self._on_applied(order.origin)
+        self.on_applied(order.origin)
         try:
             purge = purge_of(order)
         except ConfigError as error:
@@ -171,7 +159,7 @@ class PurgeRunner:
                 *(without_secrets(order.key), order.origin, error),
             )
             return None
-        return self._cache.purge(purge, ident, issued_s)
+        return self.cache.purge(purge, ident, issued_s)
 
     def _log(self) -> None:
         if self._unlogged:
@@ -188,14 +176,14 @@ class PurgeRunner:
         entry = self._taken
         if entry and entry.serial > self._purges.confirmed and not self._is_confirming:
             self._is_confirming = True
-            self._cache.when_recorded(partial(self._store.when_stored, partial(self._confirm, entry)))
+            self.cache.when_recorded(partial(self.store.when_stored, partial(self._confirm, entry)))
 
     def _confirm(self, entry: Entry) -> None:
         self._is_confirming = False
         self._purges.confirm(entry, time.monotonic())
         self._changed.set()
         self._confirm_when_done()
-        self._flush()
+        self.flush()
 
 
 def purge_of(order: Durable | PurgeRecord) -> Purge:

@@ -8,6 +8,7 @@ import re
 import unicodedata
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from edge.config.services import ServiceTable
@@ -48,30 +49,19 @@ _ID = re.compile(ID_PATTERN)
 Table = dict[Id, Revocation]
 
 
+@dataclass(eq=False, repr=False)
 class Revoker:
-    """Keeps the table of this node equal to those of the others.
+    """Keeps the table of this node equal to those of the others."""
 
-    Args:
-        table: of this node.
-        events: takes the orders.
-        queries: asks other members.
-        services: returns the current ones.
-    """
+    table: Revocations  # of this node
+    events: DurableEvents  # takes the orders
+    queries: MemberQueries  # asks other members
+    services: Callable[[], ServiceTable]  # returns the current ones
 
-    def __init__(
-        self,
-        table: Revocations,
-        events: DurableEvents,
-        queries: MemberQueries,
-        services: Callable[[], ServiceTable],
-    ) -> None:
-        self.table = table
-        self._events = events
-        self._queries = queries
-        self._services = services
+    def __post_init__(self) -> None:
         self._has_gap = asyncio.Event()
-        table.on_gap = self._has_gap.set
-        queries.handlers[_QUESTION] = self._table_for
+        self.table.on_gap = self._has_gap.set
+        self.queries.handlers[_QUESTION] = self._table_for
 
     async def order(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Revoke `tokens` or `subscribers` on all nodes; or `undo` that.
@@ -82,10 +72,10 @@ class Revoker:
             ConfigError: a token is malformed.
             EventRejectedError: too many are revoked, or this node cannot take the order now.
         """
-        now_s = self._events.wall_s()
+        now_s = self.events.wall_s()
         # A token does not tell its service.
         options = AkamaiOptions(
-            ignores_data=any(service.signing_ignore_data for service in self._services().services)
+            ignores_data=any(service.signing_ignore_data for service in self.services().services)
         )
         subscribers = enumerate(fields.get("subscribers", ()))
         ends = {
@@ -108,7 +98,7 @@ class Revoker:
                 f"at most {REVOCATIONS_MAX:,} ids can be revoked; undo those that are no longer needed"
             )
         orders = [Order(key, str(until_s)) for key in record_keys(list(ends))]
-        return await self._events.append(orders) | {"ids": list(ends), "until": until_s}
+        return await self.events.append(orders) | {"ids": list(ends), "until": until_s}
 
     def status(self, ident: str = "") -> dict[str, Any]:
         """The latest revocations, or that of one id."""
@@ -116,7 +106,7 @@ class Revoker:
         current = (revoked_id for revoked_id in ((ident,) if ident else entries) if revoked_id in self.table)
         latest = heapq.nlargest(LISTED_MAX, current, key=lambda revoked_id: entries[revoked_id].rank)
         return {
-            "self": self._events.node_name,
+            "self": self.events.node_name,
             "count": self.table.revoked,
             "revocations": [
                 {"id": revoked_id, "until": entries[revoked_id].until_s} for revoked_id in latest
@@ -128,11 +118,11 @@ class Revoker:
         backoff = Backoff(_RETRY_S, CHECK_EVERY_S)
         turn = 0
         while True:
-            self.table.expire(self._events.wall_s())
+            self.table.expire(self.events.wall_s())
             with suppress(TimeoutError):
                 async with asyncio.timeout(CHECK_EVERY_S):
                     await self._has_gap.wait()
-            members = self._queries.others()
+            members = self.queries.others()
             has_gap = self._has_gap.is_set()
             turn = turn + 1
             self._has_gap.clear()
@@ -150,9 +140,9 @@ class Revoker:
     async def fetch(self, members: list[NodeView]) -> bool:
         """Merge the tables of some members; return whether any has answered."""
         version = self.table.version
-        tables = await self._queries.ask(members, _QUESTION, str(self.table.digest), Table, _FETCH_S)
+        tables = await self.queries.ask(members, _QUESTION, str(self.table.digest), Table, _FETCH_S)
         for table in tables.values():
-            for _ in self.table.merge_all(table, self._events.wall_s()):
+            for _ in self.table.merge_all(table, self.events.wall_s()):
                 await asyncio.sleep(0)
         if self.table.version != version:
             log.info("fetched revocations from other nodes; %d ids are revoked", self.table.revoked)

@@ -5,6 +5,7 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import KW_ONLY, dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -56,32 +57,26 @@ class NodeKeys(Struct, frozen=True):
     problem: str = ""  # why an order is not applied
 
 
+@dataclass(eq=False, repr=False)
 class SigningKeys:
     """Applies the orders among `events` to the keys of `guard`. Operators are warned through `on_event`."""
 
-    def __init__(
-        self,
-        gossip: GossipNode,
-        events: DurableEvents,
-        on_event: Callable[[GossipEvent], None],
-        *,
-        guard: TokenGuard | None,  # None: no path needs a token
-        front: FrontCache | None,
-        tokens: TokenUse,  # of the requests that this process answers
-    ) -> None:
-        self._gossip = gossip
-        self._guard = guard
-        self._front = front
-        self._tokens = tokens
-        self._events = events
-        self._on_event = on_event
+    gossip: GossipNode
+    events: DurableEvents
+    on_event: Callable[[GossipEvent], None]
+    _: KW_ONLY
+    guard: TokenGuard | None  # None: no path needs a token
+    front: FrontCache | None
+    tokens: TokenUse  # of the requests that this process answers
+
+    def __post_init__(self) -> None:
         self._started_at = time.monotonic()
         self._fingerprints = BoundedDict[str, str](_REFERENCES_MAX)  # by id of a secret, also a former one
         self._secrets: object = None
         self._has_orders = asyncio.Event()
         self._applying = asyncio.Lock()
         self._problem = ""
-        events.subscribe(SIGNING_KEYS, lambda _: self._has_orders.set())
+        self.events.subscribe(SIGNING_KEYS, lambda _: self._has_orders.set())
 
     async def describe(self) -> NodeKeys:
         """The keys and their use, with all orders that this node has by now."""
@@ -114,7 +109,7 @@ class SigningKeys:
 
     def _verifiers(self) -> dict[str, TokenVerifier]:
         """Those of `signing.keys_file` and of the services with their own keys, by `HeldKey.service`."""
-        if not (guard := self._guard):
+        if not (guard := self.guard):
             return {}
         files = {"": KeysFile()} if guard.verifiers.config.keys_file else {}
         for service in guard.protection.table.services:
@@ -131,19 +126,19 @@ class SigningKeys:
 
     def _note_secrets(self) -> None:
         """Of a sealed token, only the secret is known. Its sessions still count after that secret has ended."""
-        if (guard := self._guard) and guard.seals.secrets is not self._secrets:
+        if (guard := self.guard) and guard.seals.secrets is not self._secrets:
             self._secrets = guard.seals.secrets
             for secret in guard.seals.secrets.values():
                 self._fingerprints.put(secret.ident, secret.fingerprint)
 
     async def _count_sessions(self) -> tuple[Counter[str], str]:
         """`NodeKeys.sessions` and `NodeKeys.doubt`."""
-        front = self._front
+        front = self.front
         in_front = await front.key_sessions() if front else []
         now = time.monotonic()
         self._note_secrets()
         sessions = Counter[str]()
-        for halves in (self._tokens.sessions(now), *(in_front or ())):
+        for halves in (self.tokens.sessions(now), *(in_front or ())):
             most = Counter[str]()
             for half in halves:
                 by_key = Counter[str]()
@@ -166,16 +161,14 @@ class SigningKeys:
 
     def _orders(self) -> list[Durable]:
         return [
-            event
-            for event in self._gossip.durables()
-            if SIGNING_KEYS.holds(event) and event.body != WITHDRAWN
+            event for event in self.gossip.durables() if SIGNING_KEYS.holds(event) and event.body != WITHDRAWN
         ]
 
     async def _wait_for_earlier_removals(self) -> None:
         """Once all members have acknowledged a removal, this node has all earlier ones, and keeps the same key."""
 
         def is_settled(order: Durable) -> bool:
-            return bool(order.body) or len(self._gossip.reached(order)) >= len(self._gossip.audience())
+            return bool(order.body) or len(self.gossip.reached(order)) >= len(self.gossip.audience())
 
         deadline = time.monotonic() + _ACKS_S
         while time.monotonic() < deadline and not all(map(is_settled, self._orders())):  # noqa: ASYNC110  (no event says it)
@@ -188,17 +181,17 @@ class SigningKeys:
             if verifier := verifiers.get(service_of(order)):
                 by_file[Path(verifier.file.path)].append(order)
         results = [await asyncio.to_thread(apply_orders, path, orders) for path, orders in by_file.items()]
-        assert self._guard
-        await asyncio.to_thread(self._guard.verifiers.files.reload_changed)
+        assert self.guard
+        await asyncio.to_thread(self.guard.verifiers.files.reload_changed)
         for removal in (order for _, refused in results for order in refused):
             # It would strike when the next key is added. Other nodes may just lack an addition, so they keep it.
-            if removal.origin == self._gossip.member.name and removal in self._orders():
-                self._events.create(
+            if removal.origin == self.gossip.member.name and removal in self._orders():
+                self.events.create(
                     SIGNING_KEYS, key_order(service_of(removal), key_id_of(removal), WITHDRAWN)
                 )
         problem = "; ".join(problem for problem, _ in results if problem)
-        if not problem and self._front:
-            self._front.end_leases()  # workers get the keys at once
+        if not problem and self.front:
+            self.front.end_leases()  # workers get the keys at once
         elif problem and problem != self._problem:
             self._warn(f"an order of `edge signing-keys` is not applied: {problem}")
         self._problem = problem
@@ -213,5 +206,5 @@ class SigningKeys:
                 )
 
     def _warn(self, text: str) -> None:
-        name = self._gossip.member.name
-        self._on_event(UrgentEvent("keys", name, f"{name}: {text}", time.monotonic()))
+        name = self.gossip.member.name
+        self.on_event(UrgentEvent("keys", name, f"{name}: {text}", time.monotonic()))

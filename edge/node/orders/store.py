@@ -11,6 +11,7 @@ import time
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
@@ -54,33 +55,23 @@ class Restored(NamedTuple):
 NOTHING = Restored([], SavedPurges([], [], 0), [])
 
 
+@dataclass(eq=False, repr=False)
 class OrderStore:
-    """The stored orders of one node.
+    """The stored orders of one node."""
 
-    Args:
-        config: names the folder; without one nothing is stored.
-        node: has the orders.
-        revocations: are stored as well, because the streams keep only the latest.
-        on_event: called when the file fails or recovers.
-    """
+    config: Config  # names the folder; without one nothing is stored
+    node: GossipNode  # has the orders
+    revocations: Revocations  # are stored as well, because the streams keep only the latest
+    on_event: Callable[[GossipEvent], None]  # called when the file fails or recovers
 
-    def __init__(
-        self,
-        config: Config,
-        node: GossipNode,
-        revocations: Revocations,
-        on_event: Callable[[GossipEvent], None],
-    ) -> None:
-        self.revocations = revocations
+    def __post_init__(self) -> None:
         self._changed_ids: dict[str, None] = {}  # of revocations, since the last write
         self._written_ids = 0
-        self._node = node
-        self._on_event = on_event
-        self._cluster = config.node.cluster
-        self._caches = [str(Path(folder).absolute()) for folder in config.cache_folders]
-        self._file = StateFile(Path(config.state_folder)) if config.state_folder else None
+        self._cluster = self.config.node.cluster
+        self._caches = [str(Path(folder).absolute()) for folder in self.config.cache_folders]
+        self._file = StateFile(Path(self.config.state_folder)) if self.config.state_folder else None
         self._thread = Workers("edge-state", 1, _JOBS_MAX)
-        self._settle_s = NGINX_SETTLE_S if config.cache.backend == "nginx" else 0.0
+        self._settle_s = NGINX_SETTLE_S if self.config.cache.backend == "nginx" else 0.0
         self._confirmed: deque[tuple[float, int]] = deque()  # serials that have not settled, with their times
         self._applied = 0
         self._peers: list[Address] = []
@@ -97,7 +88,7 @@ class OrderStore:
         self.problem = "" if self._file else NO_FOLDER  # why orders are not stored
         self.errors = 0
         if self._file:
-            revocations.subscribe(self._changed_ids.setdefault)
+            self.revocations.subscribe(self._changed_ids.setdefault)
 
     @property
     def is_configured(self) -> bool:
@@ -163,7 +154,7 @@ class OrderStore:
         """Write the last changes, for at most `CLOSE_S`, and close the file. `run` must have ended."""
         with suppress(TimeoutError, BusyError):
             async with asyncio.timeout(CLOSE_S):
-                if self._file and self._node.purges.is_started:
+                if self._file and self.node.purges.is_started:
                     await self._write(self._file, 0.0)
                 if self._file:
                     await self._thread.run(self._file.close)
@@ -171,7 +162,7 @@ class OrderStore:
 
     @property
     def _version(self) -> tuple[object, int]:
-        return (self._node.events_version, self.revocations.version), self._node.purges.streams.serial
+        return (self.node.events_version, self.revocations.version), self.node.purges.streams.serial
 
     def _restore(self, contents: Contents) -> Restored:
         summary = contents.summary
@@ -230,20 +221,20 @@ class OrderStore:
         now = time.monotonic()
         confirmed = self._confirmed
         if not confirmed or now - confirmed[-1][0] >= UPDATE_EVERY_S or not settle_s:
-            confirmed.append((now, self._node.purges.confirmed))
+            confirmed.append((now, self.node.purges.confirmed))
         while confirmed and confirmed[0][0] <= now - settle_s:
             self._applied = confirmed.popleft()[1]
-        view = self._node.view()
+        view = self.node.view()
         others = [node.member.address for node in view.alive if node.name != view.self_name]
         self._peers = others[:_PEERS_MAX] or self._peers
         if others and self.has_joined:
             self._note_contact()
 
     def _note_contact(self) -> None:
-        self.contact_s = int(self._node.wall_s(time.monotonic())) // _HOUR_S * _HOUR_S
+        self.contact_s = int(self.node.wall_s(time.monotonic())) // _HOUR_S * _HOUR_S
 
     def _changes(self) -> Changes:
-        streams = self._node.purges.streams
+        streams = self.node.purges.streams
         shift_s = self._shift_s
         # A row must follow the one before it, so a write that was too slow for that begins anew.
         replaces_all = self._replaces_all or self._written[1] + 1 < streams.oldest
@@ -252,7 +243,7 @@ class OrderStore:
         removed: list[tuple[EventKind, str]] = []
         if replaces_all or self._written[0] != self._version[0]:
             self._events = {
-                (event.kind, event.key): event for event in self._node.saved_events() if is_stored(event)
+                (event.kind, event.key): event for event in self.node.saved_events() if is_stored(event)
             }
             added = [event for key, event in self._events.items() if before.get(key) != event]
             removed = [key for key in before if key not in self._events]
@@ -300,4 +291,4 @@ class OrderStore:
         self.problem = problem
 
     def _report(self, kind: type[GossipEvent], text: str) -> None:
-        self._on_event(kind("state", self._node.member.name, text, time.monotonic()))
+        self.on_event(kind("state", self.node.member.name, text, time.monotonic()))

@@ -16,7 +16,7 @@ import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import asdict
+from dataclasses import KW_ONLY, asdict, dataclass
 from functools import partial
 from typing import Any
 
@@ -67,35 +67,27 @@ class Progress(Struct, frozen=True):
     failed: dict[str, int]  # by reason
 
 
+@dataclass(eq=False, repr=False)
 class Prewarmer:
-    """Prewarming on one node.
+    """Prewarming on one node."""
 
-    Args:
-        config: all settings of the node.
-    """
+    config: Config  # all settings of the node
+    _: KW_ONLY
+    view: Callable[[], ClusterView]
+    cache: NodeCache
+    backend: Backend
+    overload: Overload
+    events: DurableEvents
+    queries: MemberQueries
+    schedule: Schedule
 
-    def __init__(
-        self,
-        config: Config,
-        *,
-        view: Callable[[], ClusterView],
-        cache: NodeCache,
-        backend: Backend,
-        overload: Overload,
-        events: DurableEvents,
-        queries: MemberQueries,
-        schedule: Schedule,
-    ) -> None:
-        self._view = view
-        self._cache = cache
-        self._backend = backend
-        self._overload = overload
-        self._queries = queries
+    def __post_init__(self) -> None:
         self._asking = asyncio.Lock()  # one round at a time, because it makes every node work
-        self.schedule = schedule
-        self._config = config.prewarm
-        self._runner = JobRunner(config, cache, backend, lambda: overload.judge.session_rate.is_behind)
-        self._ready_streams = ReadyStreams(config.prewarm.rate_min)
+        self._config = self.config.prewarm
+        self._runner = JobRunner(
+            self.config, self.cache, self.backend, lambda: self.overload.judge.session_rate.is_behind
+        )
+        self._ready_streams = ReadyStreams(self.config.prewarm.rate_min)
         self._tasks: dict[Job, asyncio.Task[None]] = {}
         # By path
         self._announced = BoundedDict[str, Job](ANNOUNCED_MAX)
@@ -105,8 +97,8 @@ class Prewarmer:
         self._running = True
         self.counters = self._runner.counters
         for order_type in (ANNOUNCEMENTS, SCHEDULED_EVENTS):  # a new one may be due at once
-            events.subscribe(order_type, lambda _: self._changed.set())
-        queries.handlers[_QUESTION] = self._answer
+            self.events.subscribe(order_type, lambda _: self._changed.set())
+        self.queries.handlers[_QUESTION] = self._answer
 
     @property
     def unused_bytes(self) -> int:
@@ -132,15 +124,15 @@ class Prewarmer:
     def update(self) -> None:
         """Start and end jobs."""
         now = time.monotonic()
-        self._runner.update_unused(self._overload.traffic.was_requested, now)
+        self._runner.update_unused(self.overload.traffic.was_requested, now)
         self._runner.scale_budgets(self.schedule.budget_factor())
         for path in self._announced.keys() - self.schedule.paths():
             self._cancel(self._announced.pop(path))
         for path in self.schedule.due():
             self._fetch_announced(path, now)
-        if self._config.enabled and may_prefetch(self._view(), self._overload.policy):
-            streams = popular_streams(self._view(), now, self._config.prefer)
-            self._keep_ready(self._ready_streams.update(streams, self._view(), now))
+        if self._config.enabled and may_prefetch(self.view(), self.overload.policy):
+            streams = popular_streams(self.view(), now, self._config.prefer)
+            self._keep_ready(self._ready_streams.update(streams, self.view(), now))
             self._fetch_rewinds(streams, now)
         else:
             self._keep_ready([])
@@ -148,14 +140,12 @@ class Prewarmer:
     def status(self) -> dict[str, Any]:
         """Popular streams and segments, announcements and counters, for `/v1/prewarm`."""
         now = time.monotonic()
-        streams = popular_streams(self._view(), now, self._config.prefer)[:_TRENDS_SHOWN]
-        segments = popular_segments(self._view(), now, self._config.prefer)[:_TRENDS_SHOWN]
+        streams = popular_streams(self.view(), now, self._config.prefer)[:_TRENDS_SHOWN]
+        segments = popular_segments(self.view(), now, self._config.prefer)[:_TRENDS_SHOWN]
         return {
-            "self": self._view().self_name,
+            "self": self.view().self_name,
             "streams": [_to_json(trend, 2) | {"ready": trend.path in self._ready} for trend in streams],
-            "trending": [
-                _to_json(trend, 1) | {"held": self._backend.holds(trend.path)} for trend in segments
-            ],
+            "trending": [_to_json(trend, 1) | {"held": self.backend.holds(trend.path)} for trend in segments],
             "announced": self._announced_json(),
             "counters": asdict(self.counters),
             "unused_bytes": self.unused_bytes,
@@ -164,15 +154,15 @@ class Prewarmer:
     async def cluster_status(self) -> dict[str, Any]:
         """As `status`. Each announcement also has `nodes`: its `Progress` at each member that it is for, or None."""
         async with self._asking:
-            answers = await self._queries.ask(
-                self._queries.others(), _QUESTION, "all", list[Progress], _ANSWER_S
+            answers = await self.queries.ask(
+                self.queries.others(), _QUESTION, "all", list[Progress], _ANSWER_S
             )
         status = self.status()
         answers[status["self"]] = convert(status["announced"], list[Progress])
         known = {
             (name, item.path, item.zone): to_builtins(item) for name in answers for item in answers[name]
         }
-        members = [node.member for node in self._view().nodes if node.member.status is not Status.LEFT]
+        members = [node.member for node in self.view().nodes if node.member.status is not Status.LEFT]
         for entry in status["announced"]:
             names = (member.name for member in members if entry["zone"] in ("", member.zone))
             entry["nodes"] = {name: known.get((name, entry["path"], entry["zone"])) for name in names}
@@ -203,12 +193,12 @@ class Prewarmer:
 
     def _fetch_rewinds(self, streams: Sequence[Trend], now: float) -> None:
         """Fetch the popular rewinds that are not cached here and have not just failed."""
-        view = self._view()
+        view = self.view()
         rewinds = popular_rewinds(view, now, self._config.prefer)
         unused = self._jobs_by_rendition()
         for target in select_rewinds(rewinds, view.self_name, self._config.rate_min):
-            path = self._cache.services.text_of(target)
-            if not path or path in self._others or self._runner.has_failed(path) or self._backend.holds(path):
+            path = self.cache.services.text_of(target)
+            if not path or path in self._others or self._runner.has_failed(path) or self.backend.holds(path):
                 continue
             jobs = unused[stream_of(path)]
             if self._may_be_rewound(path, streams, jobs):
@@ -225,7 +215,7 @@ class Prewarmer:
 
     def _may_be_rewound(self, path: str, streams: Sequence[Trend], jobs: list[Job]) -> bool:
         """Whether viewers here may want a segment: they play its rendition, or new ones would begin with it."""
-        if self._cache.live.is_watched(path):
+        if self.cache.live.is_watched(path):
             return True
         is_of_stream = any(path.startswith(f"{folder_of(stream.path)}/") for stream in streams)
         if is_of_stream and not any(job.keeps_fresh for job in jobs):

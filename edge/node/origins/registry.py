@@ -1,6 +1,7 @@
 """Origins that operators add, drain or remove while the cluster runs."""
 
 from collections.abc import Callable
+from dataclasses import KW_ONLY, dataclass
 from typing import Any
 
 from edge.config.origins import OriginServer, parse_origins
@@ -12,32 +13,19 @@ from edge.node.origins.streams import StreamMonitor
 from edge.node.services import Services
 
 
+@dataclass(eq=False, repr=False)
 class OriginRegistry:
-    """Creates, applies and lists the changes of origins.
+    """Creates, applies and lists the changes of origins."""
 
-    Args:
-        events: has the changes.
-        services: the services whose origins change.
-        default: the origins of section `cache`.
-        states: describes all origins, as `OriginMonitor.status`.
-        streams: knows which are stuck, moved or have a chosen origin.
-    """
+    events: DurableEvents  # has the changes
+    services: Services  # the services whose origins change
+    default: tuple[OriginServer, ...]  # the origins of section `cache`
+    states: Callable[[], list[dict[str, Any]]]  # describes all origins, as `OriginMonitor.status`
+    _: KW_ONLY
+    streams: StreamMonitor  # knows which are stuck, moved or have a chosen origin
 
-    def __init__(
-        self,
-        events: DurableEvents,
-        services: Services,
-        default: tuple[OriginServer, ...],
-        states: Callable[[], list[dict[str, Any]]],
-        *,
-        streams: StreamMonitor,
-    ) -> None:
-        self._events = events
-        self._services = services
-        self._default = default
-        self._states = states
-        self.streams = streams
-        events.subscribe(ORIGIN_CHANGES, lambda _: services.refresh())
+    def __post_init__(self) -> None:
+        self.events.subscribe(ORIGIN_CHANGES, lambda _: self.services.refresh())
 
     def change(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Create a change from one of `add`, `drain`, `remove` and `reset`, which is a URL, and from other fields.
@@ -50,7 +38,7 @@ class OriginRegistry:
         url = parse_url(fields[action])
         service = fields.get("service", "")
         configured = self._configured(service)
-        changes = [change for change in self._events.orders(ORIGIN_CHANGES) if change.service == service]
+        changes = [change for change in self.events.orders(ORIGIN_CHANGES) if change.service == service]
         listed = {origin.name: origin for origin in change_origins(configured, changes)}
         stored = [change for change in changes if change.action in ("add", "drain")]
         known = {origin.name: origin for origin in configured}
@@ -67,21 +55,21 @@ class OriginRegistry:
             )
         _, priority, weight, _ = known.get(url, OriginServer(url))
         server = OriginServer(url, fields.get("priority", priority), fields.get("weight", max(1, weight)))
-        return self._events.create_change(ORIGIN_CHANGES, OriginChange(service, server, action))
+        return self.events.create_change(ORIGIN_CHANGES, OriginChange(service, server, action))
 
     def status(self) -> dict[str, Any]:
         """All origins, the best of each service first: by health, priority, failed requests and latency."""
         changes = {
             (stored.service, stored.server.url): stored
-            for stored in self._events.orders(ORIGIN_CHANGES)
+            for stored in self.events.orders(ORIGIN_CHANGES)
             if stored.action != "reset"
         }
         listed = []
-        for state in self._states():
+        for state in self.states():
             change = changes.get((state["service"], state["url"]))
             listed.append(state | {"changed_at": change.accepted_by if change else ""})
         return {
-            "self": self._events.node_name,
+            "self": self.events.node_name,
             "origins": sorted(listed, key=_order),
             "streams": self.streams.status(),
             "chosen": self.streams.chosen(),
@@ -101,16 +89,16 @@ class OriginRegistry:
         Raises:
             ConfigError: there is no such service.
         """
-        table = self._services.configured
+        table = self.services.configured
         if not service:
-            return self._default
+            return self.default
         if (found := table.named(service)) is None:
             known = ", ".join(service.name for service in table.services) or "none"
             raise ConfigError("service", f"no service is called {service!r}", f"known are: {known}")
         if found.origins:
             return parse_origins("", found.origins)
         return change_origins(
-            self._default, [change for change in self._events.orders(ORIGIN_CHANGES) if not change.service]
+            self.default, [change for change in self.events.orders(ORIGIN_CHANGES) if not change.service]
         )
 
 

@@ -8,6 +8,7 @@ import time
 from collections import Counter
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass
 from typing import Any
 
 from msgspec.structs import replace
@@ -31,38 +32,25 @@ _MOVES_SHARE = 0.25
 _RESTARTS_SHARE = 0.125
 
 
+@dataclass(eq=False, repr=False)
 class StreamMonitor:
-    """The streams of one node.
+    """The streams of one node."""
 
-    Args:
-        cache: watches and moves the streams.
-        node: stores and distributes the events.
-        events: creates them, and reports new ones.
-        events_max: size of the event log.
-        on_event: called when a stream gets stuck, moves or recovers.
-    """
+    cache: NodeCache  # watches and moves the streams
+    node: GossipNode  # stores and distributes the events
+    events: DurableEvents  # creates them, and reports new ones
+    events_max: int  # size of the event log
+    on_event: Callable[[GossipEvent], None]  # called when a stream gets stuck, moves or recovers
 
-    def __init__(
-        self,
-        cache: NodeCache,
-        node: GossipNode,
-        events: DurableEvents,
-        events_max: int,
-        on_event: Callable[[GossipEvent], None],
-    ) -> None:
-        self._cache = cache
-        self._streams = cache.streams
-        self._node = node
-        self._events = events
-        self._events_max = events_max
-        self._on_event = on_event
+    def __post_init__(self) -> None:
+        self._streams = self.cache.streams
         self._reported: dict[str, tuple[bool, str]] = {}  # whether it is stuck, and where it has moved
         self.not_announced = 0  # moves and restarts; each node then has to notice them by itself
         self._streams.announce = self._announce_move
         self._streams.announce_restart = self._announce_restart
-        events.subscribe(RESTARTS, self._on_restart)
-        events.subscribe(MOVES, self._on_move)
-        events.subscribe(ORIGIN_CHOICES, self._on_choice)
+        self.events.subscribe(RESTARTS, self._on_restart)
+        self.events.subscribe(MOVES, self._on_move)
+        self.events.subscribe(ORIGIN_CHOICES, self._on_choice)
 
     @property
     def moves(self) -> Counter[str]:
@@ -78,7 +66,7 @@ class StreamMonitor:
 
     def status(self) -> list[dict[str, Any]]:
         """The streams that are stuck, then those that are not at their usual origin."""
-        stuck = self._cache.stuck_streams()
+        stuck = self.cache.stuck_streams()
         moves = dict(self._streams.moves())
         found = list[dict[str, Any]]()
         for stream in [*sorted(stuck), *sorted(moves.keys() - stuck.keys())]:
@@ -109,9 +97,9 @@ class StreamMonitor:
         Raises:
             ConfigError: the path is invalid.
         """
-        watched = sorted(set(filter(self._cache.services.text_of, self._cache.live_streams())))
+        watched = sorted(set(filter(self.cache.services.text_of, self.cache.live_streams())))
         streams = [self._locate(path, host)] if path else watched
-        checks = await asyncio.gather(*map(self._cache.check_stream, streams[:CHECKED_MAX]))
+        checks = await asyncio.gather(*map(self.cache.check_stream, streams[:CHECKED_MAX]))
         return StreamChecks(checks, len(streams) - len(checks))
 
     def choose(self, fields: dict[str, Any]) -> dict[str, Any]:
@@ -127,11 +115,11 @@ class StreamMonitor:
         if url and url not in origins:
             hint = f"the origins of this stream that are not drained are: {', '.join(origins)}"
             raise ConfigError("origin", f"{url} is not among them", hint)
-        return self._events.create_change(ORIGIN_CHOICES, Choice(path, url, self._events.wall_s()))
+        return self.events.create_change(ORIGIN_CHOICES, Choice(path, url, self.events.wall_s()))
 
     def chosen(self) -> dict[str, str]:
         """The origins that operators have chosen, by stream."""
-        return {choice.path: choice.origin for choice in self._events.orders(ORIGIN_CHOICES) if choice.origin}
+        return {choice.path: choice.origin for choice in self.events.orders(ORIGIN_CHOICES) if choice.origin}
 
     def report(self) -> None:
         """Create an event for each stream whose state has changed."""
@@ -141,14 +129,14 @@ class StreamMonitor:
         self._reported = {stream: (state["stuck"], state["moved_to"]) for stream, state in status.items()}
         for stream, state in status.items():
             if self._reported[stream] != before.get(stream):
-                self._on_event(UrgentEvent("stream", stream, _describe(state, self._streams.wall()), now))
+                self.on_event(UrgentEvent("stream", stream, _describe(state, self._streams.wall()), now))
         for stream in sorted(before.keys() - status.keys()):
             text = "is back at its usual origin" if before[stream][1] else "is no longer stuck"
-            self._on_event(GossipEvent("stream", stream, f"stream {stream} {text}", now))
+            self.on_event(GossipEvent("stream", stream, f"stream {stream} {text}", now))
 
     def _locate(self, path: str, host: str) -> str:
         """The path inside the cluster for a viewer's raw path and host."""
-        services = self._cache.services
+        services = self.cache.services
         try:
             path = services.locate(host, path, "").key.path
         except BadTargetError as error:
@@ -168,26 +156,26 @@ class StreamMonitor:
     def _service_of(self, stream: str) -> tuple[str, list[str]]:
         """The name of a stream's service, and its origins, the usual one first."""
         try:
-            name = self._cache.services.key_of(stream).service.name
+            name = self.cache.services.key_of(stream).service.name
         except BadTargetError:
             return "", []
-        origin = self._cache.origins.by_service.get(name)
+        origin = self.cache.origins.by_service.get(name)
         return name, self._streams.origins_of(stream, origin.pool) if origin else []
 
     def _announce_move(self, stream: str, move: Move) -> None:
-        order = StreamMove.decided_in(self._node.member.zone, stream, move)
-        if not self._events.try_to_create(MOVES, order, _MOVES_SHARE * self._events_max):
+        order = StreamMove.decided_in(self.node.member.zone, stream, move)
+        if not self.events.try_to_create(MOVES, order, _MOVES_SHARE * self.events_max):
             self.not_announced += 1
 
     def _announce_restart(self, purge: Purge) -> None:
         order = Text(purge.value[1:], purge.what)
-        if not self._events.try_to_create(RESTARTS, order, _RESTARTS_SHARE * self._events_max):
+        if not self.events.try_to_create(RESTARTS, order, _RESTARTS_SHARE * self.events_max):
             self.not_announced += 1
 
     def _on_restart(self, event: Durable) -> None:
         """Revalidate the objects of a stream at which another node has noticed a restart of the encoder."""
         restart = RESTARTS.read(event)
-        if restart and event.origin != self._events.node_name:
+        if restart and event.origin != self.events.node_name:
             with suppress(ConfigError):  # the path is invalid
                 purge = Purge("prefix" if restart.body == "prefix" else "url", f"/{restart.name}", soft=True)
                 self._streams.revalidate(purge)
@@ -195,25 +183,23 @@ class StreamMonitor:
     def _on_move(self, event: Durable) -> None:
         """Follow the move of a stream, unless it is for another zone, or an operator has chosen its origin since."""
         order = MOVES.read(event)
-        if order is None or order.only_in not in (None, self._node.member.zone):
+        if order is None or order.only_in not in (None, self.node.member.zone):
             return
         choice = self._streams.choice_of(order.stream)
         if choice is None or choice.at < event.created_s:
-            for_s = event.expires_ms / 1000 - self._events.wall_s()
-            self._streams.apply(
-                order.stream, order.move, for_s, is_own=event.origin == self._events.node_name
-            )
+            for_s = event.expires_ms / 1000 - self.events.wall_s()
+            self._streams.apply(order.stream, order.move, for_s, is_own=event.origin == self.events.node_name)
 
     def _on_choice(self, event: Durable) -> None:
         """Apply an operator's choice of an origin. While it is new, it replaces the move of its stream.
 
         Nothing says that the two origins have the same segment numbers, so it is treated like a restart.
         """
-        self._streams.choices = sorted(self._events.orders(ORIGIN_CHOICES), key=lambda choice: -choice.at)
+        self._streams.choices = sorted(self.events.orders(ORIGIN_CHOICES), key=lambda choice: -choice.at)
         if choice := ORIGIN_CHOICES.read(event):
             stream = self._streams.name_of(choice.path)
             _, origins = self._service_of(stream)
-            if origins and (for_s := choice.at + MOVE_TTL_S - self._events.wall_s()) > 0:
+            if origins and (for_s := choice.at + MOVE_TTL_S - self.events.wall_s()) > 0:
                 move = Move(origins[0], "", Reason.RESTARTED, choice.path, choice.at, aligned=False)
                 self._streams.apply(stream, move, for_s, is_own=False)
 

@@ -9,7 +9,7 @@ import difflib
 import time
 from collections import deque
 from collections.abc import Callable
-from dataclasses import asdict
+from dataclasses import KW_ONLY, asdict, dataclass
 from typing import Any
 
 from edge.cache.base import NodeCache
@@ -45,39 +45,26 @@ _KUBERNETES_EVENTS: dict[Mode, tuple[str, EventType]] = {
 }
 
 
+@dataclass(eq=False, repr=False)
 class MonsoonRunner:
-    """Monsoon mode on one node.
+    """Monsoon mode on one node."""
 
-    Args:
-        config: thresholds, and the policies of the levels.
-    """
+    config: MonsoonConfig  # thresholds, and the policies of the levels
+    _: KW_ONLY
+    node: GossipNode
+    cache: NodeCache
+    overload: Overload
+    scheduled_growth: Callable[[], float]  # viewers a second
+    lag: LagMeter
+    events: DurableEvents
+    on_event: Callable[[GossipEvent], None]
+    kubernetes: Kubernetes | None = None
 
-    def __init__(
-        self,
-        config: MonsoonConfig,
-        *,
-        node: GossipNode,
-        cache: NodeCache,
-        overload: Overload,
-        scheduled_growth: Callable[[], float],  # viewers a second
-        lag: LagMeter,
-        events: DurableEvents,
-        on_event: Callable[[GossipEvent], None],
-        kubernetes: Kubernetes | None = None,
-    ) -> None:
-        self._node = node
-        self._cache = cache
-        self._remedies = cache.remedies
-        self._scheduled_growth = scheduled_growth
-        self._lag = lag
-        self._events = events
-        self._on_event = on_event
-        self._kubernetes = kubernetes
-        self._config = config
-        self._machine = Monsoon(config)
-        self.overload = overload
-        self.outages = cache.remedies.outages
-        self.links = cache.remedies.links
+    def __post_init__(self) -> None:
+        self._remedies = self.cache.remedies
+        self._machine = Monsoon(self.config)
+        self.outages = self.cache.remedies.outages
+        self.links = self.cache.remedies.links
         self.shortages: list[Shortage] = []  # those that operators see
         self._overrides: dict[str, Override] = {}  # by key
         self._override: Override | None = None  # the one that applies to this node
@@ -85,7 +72,7 @@ class MonsoonRunner:
         self._changed_at = time.time()
         self._history: deque[dict[str, Any]] = deque(maxlen=HISTORY_MAX)
         self.transitions = dict.fromkeys(Mode, 0)  # by the new mode
-        events.subscribe(OVERRIDES, self._on_override)
+        self.events.subscribe(OVERRIDES, self._on_override)
 
     @property
     def level(self) -> int:
@@ -106,17 +93,17 @@ class MonsoonRunner:
     def update(self) -> None:
         """Collect the signals, and apply the remedies for the shortages that they show."""
         now = time.monotonic()
-        wall_ms = int(1000 * self._events.wall_s())
+        wall_ms = int(1000 * self.events.wall_s())
         self._overrides = {
             key: override for key, override in self._overrides.items() if override.is_active(wall_ms)
         }
-        member = self._node.member
+        member = self.node.member
         self._override = active_override(self._overrides.values(), member.name, member.zone, wall_ms)
         self._signals = self._measure(now)
         transition = self._machine.update(self._signals, now)
-        policy = policy_for(self._machine.shortages, self.level, self._config)
+        policy = policy_for(self._machine.shortages, self.level, self.config)
         self._apply(policy)
-        self._show(with_remedies(self._machine.shortages, policy, self._config), now)
+        self._show(with_remedies(self._machine.shortages, policy, self.config), now)
         if transition:
             self._report(transition)
 
@@ -131,16 +118,16 @@ class MonsoonRunner:
         for_s = fields.get("for_s", OVERRIDE_DEFAULT_S)
         scope = fields.get("scope", "cluster")
         name = fields.get("name", "")
-        override = create_override(scope, name, level, int(1000 * self._events.wall_s()) + 1000 * for_s)
+        override = create_override(scope, name, level, int(1000 * self.events.wall_s()) + 1000 * for_s)
         self._check_name(override)
         ttl_s = _WITHDRAWAL_S if level is None else for_s
-        event = self._events.create(OVERRIDES, override, ttl_s)
+        event = self.events.create(OVERRIDES, override, ttl_s)
         return event | {"about": override.target, "level": level, "until": override.until_ms / 1000}
 
     def status(self) -> dict[str, Any]:
         """Mode, signals, policy, overrides and past transitions, for `/v1/monsoon`."""
         machine = self._machine
-        view = self._node.view()
+        view = self.node.view()
         return {
             "self": view.self_name,
             "mode": machine.state.mode.value,
@@ -159,7 +146,7 @@ class MonsoonRunner:
 
     def _level_max(self) -> int:
         """The highest level whose remedies may be applied to single streams and services."""
-        automatic = self._config.level_max if self._config.enabled else 0
+        automatic = self.config.level_max if self.config.enabled else 0
         if self._override is None:
             return automatic
         return (
@@ -169,21 +156,21 @@ class MonsoonRunner:
     def _measure(self, now: float) -> Signals:
         """Let the judges of outages, links and bandwidth catch up, and collect their results with the other signals."""
         has_remedies = self._level_max() > 0
-        view = self._node.view()
+        view = self.node.view()
         judge = self.overload.judge
         self.outages.update(now)
         self.links.set_enabled(enabled=has_remedies)
         links = self._update_links(now)
         may_cap = has_remedies and not self._override
-        self.overload.update_bandwidth(view, self._scheduled_growth(), now, may_cap=may_cap)
+        self.overload.update_bandwidth(view, self.scheduled_growth(), now, may_cap=may_cap)
         signals = Signals(
-            quality=self._node.answered(now),
+            quality=self.node.answered(now),
             origin_failures=self.outages.failed_share,
             outages=self.outages.streams if has_remedies else (),
             links=links,
             cap_kbps=judge.bandwidth.kbps,
             bandwidth_load=judge.bandwidth.load,
-            lag_s=max(self._lag.lag_s, self._cache.lag_s),
+            lag_s=max(self.lag.lag_s, self.cache.lag_s),
             override=self._override,
         )
         return signals.with_cluster(
@@ -208,8 +195,8 @@ class MonsoonRunner:
         caps.set_for_node(CapReason.OVERRIDE, policy.cap_kbps if self._override else None)
         caps.set_for_node(CapReason.BANDWIDTH, None if self._override else policy.cap_kbps)
         caps.withdrawn = frozenset(name for link in self._signals.links for name in link.withdrawn)
-        self._node.backup.wide = policy.backup_channel
-        in_outage = policy_for_level(min(self._level_max(), _OUTAGE_LEVEL), self._config)
+        self.node.backup.wide = policy.backup_channel
+        in_outage = policy_for_level(min(self._level_max(), _OUTAGE_LEVEL), self.config)
         self._remedies.set_policies(policy, in_outage)
 
     def _show(self, shortages: list[Shortage], now: float) -> None:
@@ -224,7 +211,7 @@ class MonsoonRunner:
                 self._log(f"{shortage.what}; for {shortage.whom}: {shortage.remedy}", now)
 
     def _log(self, text: str, now: float) -> None:
-        self._on_event(GossipEvent("shortage", self._node.member.name, printable(text), now))
+        self.on_event(GossipEvent("shortage", self.node.member.name, printable(text), now))
 
     def _report(self, transition: Transition) -> None:
         """Report a change of the level."""
@@ -242,10 +229,10 @@ class MonsoonRunner:
                 "reason": transition.reason,
             }
         )
-        self._on_event(GossipEvent("monsoon", self._node.member.name, transition.text, transition.at))
-        if self._kubernetes:
+        self.on_event(GossipEvent("monsoon", self.node.member.name, transition.text, transition.at))
+        if self.kubernetes:
             reason, event_type = _KUBERNETES_EVENTS[mode]
-            self._kubernetes.write(reason, transition.text, event_type)
+            self.kubernetes.write(reason, transition.text, event_type)
 
     def _on_override(self, event: Durable) -> None:
         """Store an override and apply it at once; it replaces an earlier one for the same target."""
@@ -258,7 +245,7 @@ class MonsoonRunner:
 
     def _check_name(self, override: Override) -> None:
         """Refuse a node or zone that no member has, which is probably a typing error."""
-        members = [node.member for node in self._node.view().nodes]
+        members = [node.member for node in self.node.view().nodes]
         names = {member.name if override.scope == "node" else member.zone for member in members}
         if override.scope == "cluster" or override.name in names:
             return

@@ -5,6 +5,7 @@ import logging
 import secrets
 import time
 from collections.abc import Mapping
+from dataclasses import dataclass
 
 import aiohttp
 from yarl import URL
@@ -22,30 +23,24 @@ _SEGMENT = "edge-visit.m4s"
 _SERVED = frozenset({200, 404})  # responses for which a node counts a viewer
 
 
+@dataclass(eq=False, repr=False)
 class LoadVisitor:
-    """Makes the visits that the gossip engine asks for.
+    """Makes the visits that the gossip engine asks for."""
 
-    Args:
-        gossip: the engine.
-        last_paths: the path for which a viewer was last redirected to a node, by node.
-        tls: how other nodes are verified.
-    """
-
-    def __init__(self, gossip: GossipNode, last_paths: Mapping[str, str], tls: ClientTls) -> None:
-        self._gossip = gossip
-        self._last_paths = last_paths
-        self._tls = tls
+    gossip: GossipNode  # the engine
+    last_paths: Mapping[str, str]  # the path for which a viewer was last redirected to a node, by node
+    tls: ClientTls  # how other nodes are verified
 
     async def run(self) -> None:
         """Work until cancelled."""
         while True:
             await asyncio.sleep(CHECK_EVERY_S)
-            for name in self._gossip.trust.visits_due(time.monotonic()):
+            for name in self.gossip.trust.visits_due(time.monotonic()):
                 await self._visit(name)
 
     async def _visit(self, name: str) -> None:
-        node = self._gossip.view().node(name)
-        path = self._last_paths.get(name)
+        node = self.gossip.view().node(name)
+        path = self.last_paths.get(name)
         if node is None or not node.member.public or path is None:
             return
         try:
@@ -58,10 +53,10 @@ class LoadVisitor:
     async def _request(self, http: aiohttp.ClientSession, name: str, url: URL) -> None:
         viewer = secrets.token_hex(8)
         headers = {"CMCD-Session": f'sid="{viewer}"'}
-        ssl = self._tls.context
-        host = self._tls.name if url.scheme == "https" else None
+        ssl = self.tls.context
+        host = self.tls.name if url.scheme == "https" else None
         async with http.get(
             url, headers=headers, allow_redirects=False, ssl=ssl, server_hostname=host
         ) as response:
             if response.status in _SERVED:
-                self._gossip.trust.on_visit(name, viewer, time.monotonic())
+                self.gossip.trust.on_visit(name, viewer, time.monotonic())

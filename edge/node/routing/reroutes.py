@@ -4,6 +4,7 @@ import asyncio
 import time
 from collections import Counter
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any
 
 from edge.config import Config
@@ -20,37 +21,25 @@ from edge.state.places import ZoneIsp
 PLAN_EVERY_S = 1.0
 
 
+@dataclass(eq=False, repr=False)
 class Rerouter:
-    """Keeps `Serving.reroutes` current.
+    """Keeps `Serving.reroutes` current."""
 
-    Args:
-        config: all settings.
-        gossip: has the reports of all nodes.
-        serving: follows the reroutes.
-        events: distributes them.
-        on_event: called for each step.
-    """
+    config: Config  # all settings
+    gossip: GossipNode  # has the reports of all nodes
+    serving: Serving  # follows the reroutes
+    events: DurableEvents  # distributes them
+    on_event: Callable[[GossipEvent], None]  # called for each step
 
-    def __init__(
-        self,
-        config: Config,
-        gossip: GossipNode,
-        serving: Serving,
-        events: DurableEvents,
-        on_event: Callable[[GossipEvent], None],
-    ) -> None:
-        self._gossip = gossip
-        self._serving = serving
-        self._events = events
-        self._on_event = on_event
-        self._zone = config.node.zone
-        self._is_enabled = config.quality.reroute
-        self._planner = ReroutePlanner(self._zone, config.steering.shards, config.full_load)
-        self._reroutes = serving.reroutes
+    def __post_init__(self) -> None:
+        self._zone = self.config.node.zone
+        self._is_enabled = self.config.quality.reroute
+        self._planner = ReroutePlanner(self._zone, self.config.steering.shards, self.config.full_load)
+        self._reroutes = self.serving.reroutes
         self._expiries = dict[ZoneIsp, float]()  # Unix seconds
         self.steps = Counter[Phase]()  # that this node has published
         self.not_announced = 0
-        events.subscribe(REROUTES, self._apply)
+        self.events.subscribe(REROUTES, self._apply)
 
     async def run(self) -> None:
         """Update every `PLAN_EVERY_S` until cancelled."""
@@ -60,16 +49,16 @@ class Rerouter:
 
     def update(self) -> None:
         """Forget what has expired, take the steps that are due, and renew the rest."""
-        wall_s = self._events.wall_s()
+        wall_s = self.events.wall_s()
         for place in [place for place, at in self._expiries.items() if at <= wall_s]:
             del self._expiries[place]
             if (expired := self._reroutes.pop(place)).phase is not Phase.ENDED:
                 self._on_change(expired.ended())
         if not self._is_enabled:
             return
-        view = self._gossip.view()
+        view = self.gossip.view()
         paths = cluster_paths(view, time.monotonic())
-        for step in self._planner.plan(view, paths, self._reroutes, self._serving.steering.cdns(), wall_s):
+        for step in self._planner.plan(view, paths, self._reroutes, self.serving.steering.cdns(), wall_s):
             self.steps[step.phase] += self._publish(step)
         for reroute in self.running():
             renew_at = self._expiries[reroute.place] - REROUTE_TTL_S / 2 + turn_s(view, self._zone)
@@ -86,11 +75,11 @@ class Rerouter:
 
     def paths_status(self) -> list[dict[str, Any]]:
         """The quality of all paths, for the admin port."""
-        paths = cluster_paths(self._gossip.view(), time.monotonic())
+        paths = cluster_paths(self.gossip.view(), time.monotonic())
         return [_path_json(path, paths[path]) for path in sorted(paths)]
 
     def _publish(self, reroute: Reroute) -> bool:
-        is_published = self._events.try_to_create(REROUTES, reroute)
+        is_published = self.events.try_to_create(REROUTES, reroute)
         self.not_announced += not is_published
         return is_published
 
@@ -104,10 +93,10 @@ class Rerouter:
             self._on_change(reroute)
 
     def _on_change(self, reroute: Reroute) -> None:
-        if self._serving.front:
-            self._serving.front.drop_routes()
+        if self.serving.front:
+            self.serving.front.drop_routes()
         kind = UrgentEvent if reroute.phase in (Phase.TRYING, Phase.STAYING) else GossipEvent
-        self._on_event(kind("reroute", reroute.bad_zone, reroute.describe(), time.monotonic()))
+        self.on_event(kind("reroute", reroute.bad_zone, reroute.describe(), time.monotonic()))
 
 
 def _reroute_json(reroute: Reroute) -> dict[str, Any]:

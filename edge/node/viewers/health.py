@@ -5,6 +5,7 @@ import math
 import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping
+from dataclasses import KW_ONLY, dataclass
 
 from edge.cache.base import NodeCache
 from edge.decide.routing.reroutes import Reroutes
@@ -30,50 +31,30 @@ _CAPPED_PLACES_MAX = 1024
 _AFTER_PARTITION_S = 10.0  # its last nodes answer a moment after it has ended
 
 
+@dataclass(eq=False, repr=False)
 class HealthMonitor:
-    """The health of viewers, as one node knows it.
+    """The health of viewers, as one node knows it."""
 
-    Args:
-        gossip: has the reports of all nodes.
-        meter: of this process.
-        cache: knows the live streams.
-        front: has the meters of other processes, if there is one.
-        viewers_min: see `by_place`.
-        overload: has the bitrate caps.
-        reroutes: the current ones.
-        reports: of the players that these have sent to other CDNs.
-        census: counts distinct viewers.
-    """
+    gossip: GossipNode  # has the reports of all nodes
+    meter: HealthMeter  # of this process
+    cache: NodeCache  # knows the live streams
+    front: FrontCache | None  # has the meters of other processes, if there is one
+    viewers_min: int  # see `by_place`
+    _: KW_ONLY
+    overload: Overload  # has the bitrate caps
+    reroutes: Reroutes  # the current ones
+    reports: RerouteReports  # of the players that these have sent to other CDNs
+    census: CensusTaker  # counts distinct viewers
 
-    def __init__(
-        self,
-        gossip: GossipNode,
-        meter: HealthMeter,
-        cache: NodeCache,
-        front: FrontCache | None,
-        viewers_min: int,
-        *,
-        overload: Overload,
-        reroutes: Reroutes,
-        reports: RerouteReports,
-        census: CensusTaker,
-    ) -> None:
-        self._ladders = overload.ladders
-        self._census = census
+    def __post_init__(self) -> None:
+        self._ladders = self.overload.ladders
         self._cut_off_until: dict[str, float] = {}  # by node
-        self._caps = overload.caps
-        self._reroutes = reroutes
-        self._reports = reports
+        self._caps = self.overload.caps
         self._capped_at = BoundedDict[ZoneIsp, float](_CAPPED_PLACES_MAX)
-        self._gossip = gossip
-        self._meter = meter
-        self._cache = cache
-        self._front = front
-        self._viewers_min = viewers_min
         self._vanished = VanishedViewers()
         self._ended_at = -math.inf
-        self._place = gossip.member.zone, gossip.member.isp
-        self.own = ViewerHealth(by_place({}, self._place, 0, viewers_min))
+        self._place = self.gossip.member.zone, self.gossip.member.isp
+        self.own = ViewerHealth(by_place({}, self._place, 0, self.viewers_min))
         self.unreachable: dict[str, int] = {}  # viewers who have vanished with other nodes, by node
         self.streams: dict[str, bool] = {}  # the live ones, and whether they advance
         self.refusals_overflowed = 0
@@ -86,49 +67,49 @@ class HealthMonitor:
 
     def update(self, now: float, *, is_leaving: bool) -> None:
         """Survey the viewers, and publish the result."""
-        stuck = self._cache.stuck_streams()
-        name_of = self._cache.streams.name_of
-        self.streams = {name: name not in stuck for name in sorted({*self._cache.live_streams(), *stuck})}
-        own = self._meter.survey(lambda playlist: name_of(playlist) in stuck, now)
-        survey = add_surveys([own, *(self._front.surveys() if self._front else ())])
+        stuck = self.cache.stuck_streams()
+        name_of = self.cache.streams.name_of
+        self.streams = {name: name not in stuck for name in sorted({*self.cache.live_streams(), *stuck})}
+        own = self.meter.survey(lambda playlist: name_of(playlist) in stuck, now)
+        survey = add_surveys([own, *(self.front.surveys() if self.front else ())])
         self.refusals_overflowed = survey.overflowed
         if survey.share(lambda state: state is State.ENDED) >= _ENDED_SHARE:
             self._ended_at = now
         self.unreachable = self._vanished.update(
-            self._gossip.view(),
+            self.gossip.view(),
             now,
             is_troubled=survey.share(lambda state: state.is_trouble) >= TROUBLED_SHARE,
             may_lose=is_leaving or now < self._ended_at + _ENDED_FOR_S,
         )
         self._note_partition(now)
-        vanished = self.unreachable.pop(self._gossip.member.name, 0)
+        vanished = self.unreachable.pop(self.gossip.member.name, 0)
         told = [name for name in sorted(stuck) if len(name.encode()) <= PATH_MAX_BYTES]
         self.own = ViewerHealth(
-            by_place(survey.viewers, self._place, vanished, self._viewers_min),
+            by_place(survey.viewers, self._place, vanished, self.viewers_min),
             dict(survey.refused),
             tuple(told[:STUCK_STREAMS_TOLD]),
             self._paths(survey, now),
             self._capped(survey),
         )
         has_content = survey.viewers or survey.refused or vanished or told or self.own.paths
-        self._gossip.set_health(self.own if has_content else NO_HEALTH, now)
+        self.gossip.set_health(self.own if has_content else NO_HEALTH, now)
 
     def cluster(self) -> ClusterHealth:
         """The sums of all nodes."""
-        sums = cluster_health(self._gossip.view(), self.unreachable, time.monotonic(), self._cut_off_until)
-        if self._census.replaces_gossip:
-            refused = self._census.cluster.refused
+        sums = cluster_health(self.gossip.view(), self.unreachable, time.monotonic(), self._cut_off_until)
+        if self.census.replaces_gossip:
+            refused = self.census.cluster.refused
             sums.refused = +Counter({reason: round(viewers) for reason, viewers in refused.items()})
         return sums
 
     @property
     def refused(self) -> Mapping[str, float]:
         """This node's part of the refused viewers, by reason. The parts of all nodes add up."""
-        return self._census.own.refused if len(self._gossip.view().alive) > 1 else self.own.refused
+        return self.census.own.refused if len(self.gossip.view().alive) > 1 else self.own.refused
 
     def _note_partition(self, now: float) -> None:
         self._cut_off_until = {name: until for name, until in self._cut_off_until.items() if now < until}
-        if partition := self._gossip.view().partition:
+        if partition := self.gossip.view().partition:
             self._cut_off_until |= dict.fromkeys(partition.lost, now + _AFTER_PARTITION_S)
 
     def _capped(self, survey: Survey) -> tuple[CappedViewers, ...]:
@@ -142,11 +123,11 @@ class HealthMonitor:
     def _caps_of_streams(self) -> list[tuple[int, float]]:
         """For each stream with withdrawn renditions: the highest bitrate that is left, and its share of the viewers."""
         withdrawn = self._caps.withdrawn
-        name_of = self._cache.streams.name_of
+        name_of = self.cache.streams.name_of
         limits = {
             name_of(path_of(target)): self._ladders.limit_kbps(target, withdrawn) for target in withdrawn
         }
-        viewers = self._census.own.watching
+        viewers = self.census.own.watching
         total = sum(viewers.values())
         return [
             (kbps, viewers[stream] / total) for stream, kbps in limits.items() if kbps and viewers.get(stream)
@@ -155,11 +136,11 @@ class HealthMonitor:
     def _paths(self, survey: Survey, now: float) -> tuple[PathQuality, ...]:
         """The quality of the paths to this node. What the node itself causes does not count against them."""
         caps = self._caps
-        paths = sum_paths((*survey.paths.items(), *self._reports.samples(now)))
+        paths = sum_paths((*survey.paths.items(), *self.reports.samples(now)))
         for (place, _), stats in paths.items():
             if caps.withdrawn or caps.zone_kbps or caps.kbps_at(place):
                 self._capped_at.put(place, now)
             if now < self._capped_at.get(place, -math.inf) + _AFTER_CAP_S:
                 # A cap explains low bitrates, and a thin link to the origin also explains stalls.
                 stats.poor = 0 if caps.withdrawn else stats.stalled
-        return path_reports(paths, self._reroutes, self._viewers_min)
+        return path_reports(paths, self.reroutes, self.viewers_min)

@@ -10,6 +10,7 @@
 
 import math
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from edge.decide.overload.caps import Caps
 from edge.http.keys import Kind, without_directives
@@ -26,27 +27,17 @@ RELEASE_S = 3600.0  # for which responses say that a cap has ended; a player may
 _REFUSAL = "this bitrate is not available at the moment; a lower one is\n"
 
 
+@dataclass(eq=False, repr=False)
 class CapEnforcer:
-    """Applies bitrate caps to viewers' requests.
+    """Applies bitrate caps to viewers' requests."""
 
-    Args:
-        name: of this node.
-        caps: the current ones.
-        ladders: the bitrates of the renditions.
-        place_of: finds a viewer's place. A worker needs none, because its responses are for all places.
-    """
+    name: str  # of this node
+    caps: Caps  # the current ones
+    ladders: VariantIndex  # the bitrates of the renditions
+    # Finds a viewer's place. A worker needs none, because its responses are for all places.
+    place_of: Callable[[Request], ZoneIsp] = lambda _: ("", "")
 
-    def __init__(
-        self,
-        name: str,
-        caps: Caps,
-        ladders: VariantIndex,
-        place_of: Callable[[Request], ZoneIsp] = lambda _: ("", ""),
-    ) -> None:
-        self._name = name
-        self.caps = caps
-        self.ladders = ladders
-        self.place_of = place_of
+    def __post_init__(self) -> None:
         self._pacer = Pacer(self.ladders)
         self._release_until = -math.inf  # monotonic
         self.refused = 0  # requests for media playlists
@@ -108,10 +99,10 @@ class CapEnforcer:
     def _add_hint(self, request: Request, response: Response, cap_kbps: int | None) -> None:
         """Send the cap as `mb`. Players keep the last value, so after a cap they get a very high one."""
         if cap_kbps is not None:
-            response.headers[CMSD] = f'"{self._name}";mb={cap_kbps}'
+            response.headers[CMSD] = f'"{self.name}";mb={cap_kbps}'
             self._release_until = request.received_at + RELEASE_S
         elif request.received_at < self._release_until:
-            response.headers.setdefault(CMSD, f'"{self._name}";mb={UNLIMITED_KBPS}')
+            response.headers.setdefault(CMSD, f'"{self.name}";mb={UNLIMITED_KBPS}')
 
     def _count_refused(self, number: int) -> None:
         self.refused += number

@@ -3,6 +3,7 @@
 import os.path
 import re
 from collections.abc import Collection, Mapping
+from dataclasses import KW_ONLY, dataclass
 from urllib.parse import urljoin
 
 from edge.config import TOKEN_FIELD
@@ -17,43 +18,28 @@ _PATCH_LOCATION = re.compile(rb"<((?:[\w.-]+:)?PatchLocation)\b[^<]*</\1\s*>")
 _URI = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*:(?://[^/?#]*)?|//[^/?#]*)?([^?#]*)(.*)", re.DOTALL)
 
 
+@dataclass(eq=False, repr=False)
 class MarkedLinks:
     """Leads the URIs in the response to a request to paths with marks (`edge.http.marks`).
 
     They are relative wherever that is possible. So they work at every host and behind every proxy, and have no token if
     the request has it in its own path.
-
-    Args:
-        request: for the document.
-        route: what the new paths begin with; may be empty.
-        folder: raw, as the viewer knows it: the paths in and below it get the token; empty: none does.
-        token: for paths.
-        query_token: for the URIs that lead elsewhere; may be empty.
-        node_urls: see `NodeUrls`.
-        moved: what the absolute paths begin with that are changed; by default all are.
     """
 
-    def __init__(
-        self,
-        request: Request,
-        route: str,
-        folder: str,
-        *,
-        token: str,
-        query_token: str,
-        node_urls: Mapping[str, Collection[str]],
-        moved: tuple[str, ...] = ("/",),
-    ) -> None:
-        self.route = route
-        self._folder = folder
-        self._token = token
-        self._query_token = query_token
-        self._node_urls = node_urls
-        self._moved = moved
-        self._path = request.viewer_path
-        self._scope = request.scope
-        marks = request.marks
-        here = with_token(self._path, marks.folder, token) if marks and marks.token else self._path
+    request: Request  # for the document
+    route: str  # what the new paths begin with; may be empty
+    folder: str  # raw, as the viewer knows it: the paths in and below it get the token; empty: none does
+    _: KW_ONLY
+    token: str  # for paths
+    query_token: str  # for the URIs that lead elsewhere; may be empty
+    node_urls: Mapping[str, Collection[str]]  # see `NodeUrls`
+    moved: tuple[str, ...] = ("/",)  # what the absolute paths begin with that are changed; by default all are
+
+    def __post_init__(self) -> None:
+        self._path = self.request.viewer_path
+        self._scope = self.request.scope
+        marks = self.request.marks
+        here = with_token(self._path, marks.folder, self.token) if marks and marks.token else self._path
         self._here = (marks.route if marks else "") + here
         # For URIs that stay in the folder.
         self.base = self._relative(self._path[: self._path.rfind("/") + 1])
@@ -75,8 +61,8 @@ class MarkedLinks:
                 server = ""
                 path = self._relative(urljoin(self._path, path))
         written = ((server + path if linked is None else linked) + rest).encode(errors="surrogateescape")
-        needs_query = linked is None and self._query_token
-        return with_query_token(written, self._query_token.encode(), separator) if needs_query else written
+        needs_query = linked is None and self.query_token
+        return with_query_token(written, self.query_token.encode(), separator) if needs_query else written
 
     def keep_routed(self, uri: bytes) -> bytes:
         """As `link`, for a URI whose base is not known: an absolute path stays absolute, and gets no marks."""
@@ -84,21 +70,21 @@ class MarkedLinks:
         return ROUTE_PATH.encode() + uri if is_moved and not uri.startswith(b"//") else uri
 
     def _is_moved(self, path: str) -> bool:
-        return path.startswith(f"{self._scope}/") and path.removeprefix(self._scope).startswith(self._moved)
+        return path.startswith(f"{self._scope}/") and path.removeprefix(self._scope).startswith(self.moved)
 
     def _marked(self, path: str) -> str | None:
         """The relative URI of a path; None if the token is not for it."""
-        return (self._relative(path) or "./") if path.startswith(self._folder) else None
+        return (self._relative(path) or "./") if path.startswith(self.folder) else None
 
     def _at_node(self, server: str, path: str) -> str | None:
-        for prefix in self._node_urls.get(normal_authority(server), ()):
-            if self._folder and path.startswith(folder := prefix + self._scope + self._folder):
-                return server + with_token(path, folder, self._token)
+        for prefix in self.node_urls.get(normal_authority(server), ()):
+            if self.folder and path.startswith(folder := prefix + self._scope + self.folder):
+                return server + with_token(path, folder, self.token)
         return None
 
     def _relative(self, path: str) -> str:
-        if self._folder and path.startswith(self._folder):
-            path = with_token(path, self._folder, self._token)
+        if self.folder and path.startswith(self.folder):
+            path = with_token(path, self.folder, self.token)
         path = self.route + path
         common = os.path.commonprefix((self._here, path)).rfind("/") + 1  # noqa: RUF071
         relative = "../" * self._here.count("/", common) + path[common:]

@@ -4,6 +4,7 @@ import math
 import re
 import time
 from collections.abc import Callable, Mapping
+from dataclasses import KW_ONLY, dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
 from edge.config import TOKEN_FIELD
@@ -61,37 +62,20 @@ class _Cluster(NamedTuple):
     viewers: int
 
 
+@dataclass(eq=False, repr=False)
 class CdnRedirects:
-    """Finds other CDNs for viewers.
+    """Finds other CDNs for viewers."""
 
-    Args:
-        selector: chooses between them.
-        view: the current state of the cluster.
-        protection: the current services, and which of their paths are guarded.
-        signers: of the CDNs whose URLs are signed, by name.
-        guard: checks viewers' tokens; None: no path needs one.
-        places: checks viewers' countries and networks.
-        wall: seconds since 1970.
-    """
+    selector: CdnSelector  # chooses between them
+    view: Callable[[], ClusterView]  # the current state of the cluster
+    protection: Callable[[], Protection]  # the current services, and which of their paths are guarded
+    signers: Callable[[], Mapping[str, CdnSigner]]  # of the CDNs whose URLs are signed, by name
+    guard: TokenGuard | None  # checks viewers' tokens; None: no path needs one
+    _: KW_ONLY
+    places: PlaceGuard  # checks viewers' countries and networks
+    wall: Callable[[], float] = time.time  # seconds since 1970
 
-    def __init__(
-        self,
-        selector: CdnSelector,
-        view: Callable[[], ClusterView],
-        protection: Callable[[], Protection],
-        signers: Callable[[], Mapping[str, CdnSigner]],
-        guard: TokenGuard | None,
-        *,
-        places: PlaceGuard,
-        wall: Callable[[], float] = time.time,
-    ) -> None:
-        self.selector = selector
-        self._guard = guard
-        self._places = places
-        self._wall = wall
-        self._view = view
-        self._protection = protection
-        self._signers = signers
+    def __post_init__(self) -> None:
         self._started_at = time.monotonic()
         self._cluster = _Cluster(None, Membership(), 0)
 
@@ -113,19 +97,19 @@ class CdnRedirects:
             return None
         if marks and marks.token:
             query = f"{_TOKEN.sub('', query)}&{TOKEN_FIELD}={marks.token.jwt}"
-        service = self._protection().table.of_path(path)
+        service = self.protection().table.of_path(path)
         allowed_until: dict[str, float] = {}  # by name of the CDN
 
         def may_use(cdn: Cdn) -> bool:
             allowed_until[cdn.name] = self._allowed_until(cdn, request, path, query)
-            return allowed_until[cdn.name] > self._wall()
+            return allowed_until[cdn.name] > self.wall()
 
         asked = CdnQuery(request.viewer, service.name if service else "", may_use)
         cdn = self.selector.choose(need, asked, self._current_cluster().membership, time.monotonic())
         if cdn is None:
             return None
         path = path.removeprefix(service.scope) if service else path
-        query = _query_for(cdn, self._protection().table, query)
+        query = _query_for(cdn, self.protection().table, query)
         return CdnAnswer(cdn.name, self._url(cdn, path, query, allowed_until[cdn.name]), REASONS[need])
 
     def fallbacks(self, shard: str, path: str = "") -> tuple[Pathway, ...]:
@@ -134,12 +118,12 @@ class CdnRedirects:
             return ()
         _, membership, viewers = self._current_cluster()
         cdns = self.selector.fallbacks(shard, viewers, membership, time.monotonic())
-        service = self._protection().table.of_path(path) if path else None
+        service = self.protection().table.of_path(path) if path else None
         name, scope = (service.name, service.scope) if service else ("", "")
         return tuple(
             Pathway(f"{PATHWAY_PREFIX}{cdn.name}", cdn.url.rstrip("/"), scope)
             for cdn in cdns
-            if not path or (cdn.serves(name) and not self._protection().withholds(path, cdn))
+            if not path or (cdn.serves(name) and not self.protection().withholds(path, cdn))
         )
 
     def on_steering_request(self, request: Request) -> None:
@@ -153,7 +137,7 @@ class CdnRedirects:
 
     def _current_cluster(self) -> _Cluster:
         """What choices depend on, computed once for each view."""
-        view = self._view()
+        view = self.view()
         if view is not self._cluster.view:
             viewers = sum(node.load.value.streams for node in view.nodes if node.load)
             self._cluster = _Cluster(view, Membership.of(view, time.monotonic() - self._started_at), viewers)
@@ -161,23 +145,23 @@ class CdnRedirects:
 
     def _allowed_until(self, cdn: Cdn, request: Request, path: str, query: str) -> float:
         """Until when a viewer may use a CDN for a normal path inside the cluster, seconds since 1970; 0: not at all."""
-        table = self._protection().table
-        if not table.publishes(path) or (self._guard and not self._guard.allows(request, path, query, cdn)):
+        table = self.protection().table
+        if not table.publishes(path) or (self.guard and not self.guard.allows(request, path, query, cdn)):
             return 0.0
-        if self._protection().withholds(path, cdn) or not self._places.allows_at_cdn(request, path, cdn):
+        if self.protection().withholds(path, cdn) or not self.places.allows_at_cdn(request, path, cdn):
             return 0.0
-        if cdn.name not in self._signers():
+        if cdn.name not in self.signers():
             return math.inf
         folder = path[: path.rfind("/") + 1]
         if _AMBIGUOUS.search(folder) or not table.publishes(folder):
             return 0.0
-        return self._guard.folder_allowed_until(request, folder, cdn) if self._guard else math.inf
+        return self.guard.folder_allowed_until(request, folder, cdn) if self.guard else math.inf
 
     def _url(self, cdn: Cdn, path: str, query: str, allowed_until: float) -> str:
         url = cdn.url.rstrip("/") + path
         query = _OWN_FIELDS.sub("", query)
-        if signer := self._signers().get(cdn.name):
-            return signer.url(url, _TOKEN.sub("", query).lstrip("&"), self._wall(), allowed_until)
+        if signer := self.signers().get(cdn.name):
+            return signer.url(url, _TOKEN.sub("", query).lstrip("&"), self.wall(), allowed_until)
         query = query.lstrip("&")
         return f"{url}?{query}" if query else url
 

@@ -5,6 +5,7 @@ import random
 import re
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from edge.config import Config
 from edge.decide.routing.shards import Shard
@@ -32,29 +33,20 @@ class _Order:
         self.requested_at = requested_at
 
 
+@dataclass(eq=False, repr=False)
 class Shards:
-    """The order of nodes for each shard whose viewers ask for it.
+    """The order of nodes for each shard whose viewers ask for it."""
 
-    Args:
-        view: the current state of the cluster.
-        policy: how to distribute viewers.
-        clock: seconds, monotonic.
-    """
+    view: Callable[[], ClusterView]  # the current state of the cluster
+    policy: SteeringPolicy  # how to distribute viewers
+    clock: Callable[[], float] = time.monotonic  # seconds, monotonic
 
-    def __init__(
-        self,
-        view: Callable[[], ClusterView],
-        policy: SteeringPolicy,
-        clock: Callable[[], float] = time.monotonic,
-    ) -> None:
-        self.policy = policy
+    def __post_init__(self) -> None:
         self.changes = 0
         self.forgotten = 0  # orders removed because there were `SHARDS_MAX`
-        self._view = view
-        self._clock = clock
         self._orders: dict[Shard, _Order] = {}  # least recently requested first
-        self._table = SteeringTable(view(), policy)
-        self._table_at = clock()
+        self._table = SteeringTable(self.view(), self.policy)
+        self._table_at = self.clock()
         self._changed = False  # since the last `update`
 
     def __len__(self) -> int:
@@ -63,7 +55,7 @@ class Shards:
     @property
     def table(self) -> SteeringTable:
         """The table for the current view; rebuilt after `ClusterView.max_age_s`, if the view changed."""
-        now = self._clock()
+        now = self.clock()
         if now >= self._table_at + self._table.view.max_age_s:
             self._table_at = now
             self._refresh_table()
@@ -71,7 +63,7 @@ class Shards:
 
     def order(self, shard: Shard) -> SteeringAnswer | None:
         """The current order of nodes for a shard; None if no node is alive."""
-        now = self._clock()
+        now = self.clock()
         table = self.table
         order = self._orders.pop(shard, None)
         if order and order.table is table:
@@ -92,7 +84,7 @@ class Shards:
 
     def update(self) -> bool:
         """Recompute the orders that players may still use; whether any has changed since the last call."""
-        now = self._table_at = self._clock()
+        now = self._table_at = self.clock()
         changed, self._changed = self._changed, False
         if not self._refresh_table():
             return changed
@@ -111,7 +103,7 @@ class Shards:
         return changed
 
     def _refresh_table(self) -> bool:
-        view = self._view()
+        view = self.view()
         if view is self._table.view:
             return False
         self._table = SteeringTable(view, self.policy)

@@ -7,6 +7,7 @@ import math
 import re
 from collections.abc import Callable, Sequence
 from collections.abc import Container as Contains
+from dataclasses import dataclass
 from functools import lru_cache
 from itertools import islice, product
 from typing import NamedTuple
@@ -53,36 +54,25 @@ class _ForFolder(NamedTuple):
     generation: int  # of the verifier's keys
 
 
+@dataclass(eq=False, repr=False)
 class TokenGuard:
     """Checks the tokens of requests.
-
-    Args:
-        verifiers: have the keys.
-        uris: by which signers know objects.
-        protection: which paths need a token.
-        ring: returns the cluster's keys.
-        revoked: has the ids of tokens and subscribers that are refused.
 
     It accepts no token until `is_informed` is set: until then, keys and revocations may be outdated.
     """
 
-    def __init__(
-        self,
-        verifiers: Verifiers,
-        uris: SignedUris,
-        protection: Protection,
-        ring: Callable[[], KeyRing],
-        revoked: Contains[str],
-    ) -> None:
+    verifiers: Verifiers  # have the keys
+    uris: SignedUris  # by which signers know objects
+    protection: Protection  # which paths need a token
+    ring: Callable[[], KeyRing]  # returns the cluster's keys
+    revoked: Contains[str]  # has the ids of tokens and subscribers that are refused
+
+    def __post_init__(self) -> None:
         self.is_informed = False
-        self.verifiers = verifiers
-        self.protection = protection
-        self.seals = Seals(verifiers, lambda: self.protection, ring)
+        self.seals = Seals(self.verifiers, lambda: self.protection, self.ring)
         self.rule = lru_cache(_REMEMBERED_PATHS)(self._find_rule)
         self.refused = dict.fromkeys(REASONS, 0)
-        self._uris = uris
-        self._revoked = revoked
-        verifiers.use(protection.table)
+        self.verifiers.use(self.protection.table)
         # By token, whether it is in the query, scheme, Host and folder. Most requests need no other check.
         self._folders = BoundedDict[tuple[str, bool, str, str, str], _ForFolder](VALID_MAX)
 
@@ -185,7 +175,7 @@ class TokenGuard:
                 if refused is None or refused.reason == "missing":
                     refused = error
                 continue
-            prefix = self._uris.prefix_at(request.host)
+            prefix = self.uris.prefix_at(request.host)
             return AcceptedToken(token, grant, uri, rule.verifier, number == 0, prefix, self.seals)
         raise refused or TokenError("missing")
 
@@ -198,7 +188,7 @@ class TokenGuard:
         return response
 
     def _is_revoked(self, holder: Holder) -> bool:
-        return holder.token_id in self._revoked or holder.subscriber_id in self._revoked
+        return holder.token_id in self.revoked or holder.subscriber_id in self.revoked
 
     def _sealed(self, request: Request, rule: Rule) -> AcceptedToken | None:
         """The token in the path of a request, if it has a valid seal."""
@@ -243,7 +233,7 @@ class TokenGuard:
         # As with Akamai's option "Ignore query string": a query that does not reach the origin need not be signed.
         if query and service and service.signing_format == "akamai":
             queries += [] if QueryRule.parse(service.query).apply(query) else [""]
-        uris = islice(self._uris.find(Container(), request, path, service), _SIGNED_URIS_MAX)
+        uris = islice(self.uris.find(Container(), request, path, service), _SIGNED_URIS_MAX)
         for uri, signed_query in product(uris, queries):
             try:
                 return rule.verifier.verify(token, f"{uri}?{signed_query}" if signed_query else uri)
@@ -258,7 +248,7 @@ class TokenGuard:
         Raises:
             TokenError: it allows none.
         """
-        for uri in () if rule.is_closed else self._uris.find(grant.container, request, path, rule.service):
+        for uri in () if rule.is_closed else self.uris.find(grant.container, request, path, rule.service):
             if grant.container.allows(uri, query):
                 return uri
         raise TokenError("uri", grant.holder)

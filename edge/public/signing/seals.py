@@ -14,6 +14,7 @@ import hashlib
 import hmac
 import math
 from collections.abc import Callable, Iterator
+from dataclasses import dataclass
 from typing import NamedTuple
 from urllib.parse import unquote_to_bytes
 
@@ -43,21 +44,15 @@ class Secret(NamedTuple):
         return fingerprint_of(self.key)
 
 
+@dataclass(eq=False, repr=False)
 class Seals:
-    """Creates and checks seals.
+    """Creates and checks seals."""
 
-    Args:
-        verifiers: have the signing keys.
-        protection: returns which paths need a token.
-        ring: returns the cluster's keys.
-    """
+    verifiers: Verifiers  # have the signing keys
+    protection: Callable[[], Protection]  # returns which paths need a token
+    ring: Callable[[], KeyRing]  # returns the cluster's keys
 
-    def __init__(
-        self, verifiers: Verifiers, protection: Callable[[], Protection], ring: Callable[[], KeyRing]
-    ) -> None:
-        self._verifiers = verifiers
-        self._protection = protection
-        self._ring = ring
+    def __post_init__(self) -> None:
         self._sources: object = None
         self._secrets: dict[str, Secret] = {}
         self._for_new: dict[tuple[str, bytes], Secret] = {}  # by service and key
@@ -65,7 +60,7 @@ class Seals:
     @property
     def secrets(self) -> dict[str, Secret]:
         """All that are valid now, by id. It is the same object until they change."""
-        sources = (self._protection(), self._ring(), self._verifiers.generation)
+        sources = (self.protection(), self.ring(), self.verifiers.generation)
         if sources != self._sources:
             self._secrets = {secret.ident: secret for secret in self._derive(*sources[:2])}
             self._sources = sources
@@ -90,10 +85,10 @@ class Seals:
         return hmac.compare_digest(token.seal, _digest(secret, token, folder))
 
     def _derive(self, protection: Protection, ring: KeyRing) -> Iterator[Secret]:
-        config = self._verifiers.config
+        config = self.verifiers.config
         for name, rules in protection.rules.items():
             verifiers = {
-                self._verifiers.of(requirement.service.keys_file)
+                self.verifiers.of(requirement.service.keys_file)
                 for requirement in rules.values()
                 if requirement
             }

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping
+from dataclasses import dataclass
 
 from edge.config import SigningConfig
 from edge.config.services import Service, answers_host, matches_host
@@ -17,35 +18,24 @@ from edge.public.signing.token import Scope
 _HOST = re.compile(r"(?:[\w.-]+|\[[0-9A-Fa-f:.]+\])(?::\d{1,5})?", re.ASCII)
 
 
+@dataclass(eq=False, repr=False)
 class SignedUris:
-    """Finds out for which URIs a viewer's token may have been signed.
+    """Finds out for which URIs a viewer's token may have been signed."""
 
-    Args:
-        config: may name the scheme and host in signed URLs.
-        scheme: of this node's public port.
-        public_url: where viewers reach this node.
-        node_urls: see `NodeUrls`. A token for one of them is valid at all.
-        services: the current ones.
-    """
+    config: SigningConfig  # may name the scheme and host in signed URLs
+    scheme: str  # of this node's public port
+    public_url: str  # where viewers reach this node
+    # See `NodeUrls`. A token for one of them is valid at all.
+    node_urls: Callable[[], Mapping[str, Collection[str]]]
+    services: ServiceIndex  # the current ones
 
-    def __init__(
-        self,
-        config: SigningConfig,
-        scheme: str,
-        public_url: str,
-        node_urls: Callable[[], Mapping[str, Collection[str]]],
-        services: ServiceIndex,
-    ) -> None:
-        self._authority = normal_authority(config.authority)
-        self._scheme = scheme
-        self._public_url = public_url
-        self._prefix = split_url(public_url)[1]
-        self._node_urls = node_urls
-        self._services = services
+    def __post_init__(self) -> None:
+        self._authority = normal_authority(self.config.authority)
+        self._prefix = split_url(self.public_url)[1]
 
     def prefix_at(self, host: str) -> str:
         """The path prefix that a proxy has removed from a request with this Host field."""
-        return self._prefix if self._prefix and is_host_of(self._public_url, host) else ""
+        return self._prefix if self._prefix and is_host_of(self.public_url, host) else ""
 
     def find(self, container: Scope, request: Request, path: str, service: Service | None) -> Iterator[str]:
         """The URIs of an object, without query, by which a signer may know it. The most likely one comes first.
@@ -58,7 +48,7 @@ class SignedUris:
         """
         # With a folder in the Host field, a token for this folder would allow every path.
         host = request.host if _HOST.fullmatch(request.host) else ""
-        schemes = dict.fromkeys((request.scheme, self._scheme))  # they differ behind a proxy that ends TLS
+        schemes = dict.fromkeys((request.scheme, self.scheme))  # they differ behind a proxy that ends TLS
         own = (
             [self._authority]
             if self._authority
@@ -70,7 +60,7 @@ class SignedUris:
                 yield authority + outside
                 prefixes = {
                     prefix
-                    for node_prefixes in self._node_urls().values()
+                    for node_prefixes in self.node_urls().values()
                     for prefix in node_prefixes
                     if prefix
                 }
@@ -88,7 +78,7 @@ class SignedUris:
             except BadTargetError:
                 return
             yield from (base + path for base in own)
-        nodes = self._node_urls()
+        nodes = self.node_urls()
         is_open = isinstance(container, Conditions) and not container.authority
         for authority in nodes if is_open else dict.fromkeys((normal_authority(container.authority), *own)):
             yield from (authority + prefix + path for prefix in nodes.get(authority, ()))
@@ -97,7 +87,7 @@ class SignedUris:
         """Whether scheme and host are named by other services only."""
         name = authority.partition("://")[2].partition(":")[0]
         return not answers_host(service, name) and any(
-            other.hosts for _, other in self._services.table.of_host(name)
+            other.hosts for _, other in self.services.table.of_host(name)
         )
 
     def _of_service(self, container: Scope, host: str, service: Service) -> Iterator[str]:

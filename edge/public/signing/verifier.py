@@ -1,6 +1,7 @@
 """Verifies and renews the tokens of one keys file. Each token is verified once and remembered until it expires."""
 
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 
 from edge.config import SigningConfig
 from edge.config.services import ServiceTable
@@ -17,29 +18,22 @@ INVALID_MAX = 4096
 _INVALID_MAX_CHARACTERS = 1024  # longer invalid tokens are not remembered
 
 
+@dataclass(eq=False, repr=False)
 class TokenVerifier:
-    """Says what tokens grant.
+    """Says what tokens grant."""
 
-    Args:
-        file: has the keys.
-        field: the setting that names the file.
-        config: which tokens are valid.
-        wall: seconds since 1970.
-        viewers: whose tokens it remembers at least.
-    """
+    file: KeysFile  # has the keys
+    field: str  # the setting that names the file
+    config: SigningConfig  # which tokens are valid
+    wall: Callable[[], float]  # seconds since 1970
+    viewers: int = 0  # whose tokens it remembers at least
 
-    def __init__(
-        self, file: KeysFile, field: str, config: SigningConfig, wall: Callable[[], float], viewers: int = 0
-    ) -> None:
-        self.file = file
+    def __post_init__(self) -> None:
         self.content = b""  # of the file, as far as it is in use
-        self._valid_max = max(VALID_MAX, viewers)
+        self._valid_max = max(VALID_MAX, self.viewers)
         self.keys: tuple[Key, ...] = ()
         self.generation = 0  # counts the readings of the file
         self.verified = 0  # tokens whose signature was verified
-        self._field = field
-        self.config = config
-        self.wall = wall
         self._valid: dict[str, Grant] = {}  # by token
         self._invalid: dict[str, str] = {}  # by token: the reason
         self._renewed: dict[str, str] = {}  # by old token
@@ -50,11 +44,11 @@ class TokenVerifier:
         Raises:
             ConfigError: the file cannot be used; the former keys stay.
         """
-        self.use_keys(read_keys_file(self.file.path, self._field))
+        self.use_keys(read_keys_file(self.file.path, self.field))
 
     def use_keys(self, content: bytes) -> None:
         """As `read_keys`, with the contents of the file."""
-        self.keys = parse_keys_for(self.file, content, self._field)
+        self.keys = parse_keys_for(self.file, content, self.field)
         self.content = content
         self._valid = {}
         self._invalid = {}

@@ -6,6 +6,7 @@ At most `SAMPLES_PER_S` requests per second are evaluated, so the cost does not 
 import asyncio
 import time
 from collections.abc import Callable
+from dataclasses import KW_ONLY, dataclass
 from typing import Any
 
 from msgspec.structs import replace
@@ -51,51 +52,40 @@ class Sampler:
         return self._count % self.stride == 0
 
 
+@dataclass(eq=False, repr=False)
 class QualityMonitor:
     """Measures playback quality, and caps the bitrate of places where players rebuffer.
-
-    Args:
-        config: thresholds and bitrates.
 
     Raises:
         ConfigError: the settings contradict each other.
     """
 
-    def __init__(
-        self,
-        config: QualityConfig,
-        *,
-        node: GossipNode,
-        locator: Locator,
-        own_place: ZoneIsp,
-        caps: Caps,  # gets those that the nodes agree on
-        on_event: Callable[[GossipEvent], None],  # called for each change of a cap
-        reroutes: Reroutes,
-        share: Callable[[], float] = lambda: 1.0,  # see `Viewers.share`
-    ) -> None:
-        self._share = share
-        self._reroutes = reroutes
-        self._node = node
-        self._locator = locator
-        self._own_place = own_place
-        self._caps = caps
-        self._on_event = on_event
-        self._config = config
+    config: QualityConfig  # thresholds and bitrates
+    _: KW_ONLY
+    node: GossipNode
+    locator: Locator
+    own_place: ZoneIsp
+    caps: Caps  # gets those that the nodes agree on
+    on_event: Callable[[GossipEvent], None]  # called for each change of a cap
+    reroutes: Reroutes
+    share: Callable[[], float] = lambda: 1.0  # see `Viewers.share`
+
+    def __post_init__(self) -> None:
         policy = CapPolicy(
-            ladder_kbps=config.ladder_kbps,
-            stalls_high=config.stalls_high,
-            stalls_low=config.stalls_low,
-            hold_s=config.hold_s,
+            ladder_kbps=self.config.ladder_kbps,
+            stalls_high=self.config.stalls_high,
+            stalls_low=self.config.stalls_low,
+            hold_s=self.config.hold_s,
         )
         self.agreement = CapAgreement(policy)
-        self.meter = QualityMeter(config.sessions_min)
+        self.meter = QualityMeter(self.config.sessions_min)
         self.limiter = ReportLimiter()
         self._sampler = Sampler(SAMPLES_PER_S)
         self.changes = 0  # of caps
 
     def place(self, request: Request) -> ZoneIsp:
         """Zone and ISP of a viewer; those of this node if they are unknown."""
-        return self._with_defaults(self._locator.place(request))
+        return self._with_defaults(self.locator.place(request))
 
     def on_request(self, request: Request) -> None:
         """Evaluate the CMCD data of a request that this process has answered, if it has any."""
@@ -103,7 +93,7 @@ class QualityMonitor:
         if (request.cmcd or "CMCD-Session" in headers) and self._is_sampled():
             data = parse(request.cmcd, [headers.get(name, "") for name in FIELDS])
             if sample := sample_of(data, request.address):
-                self.add(self._locator.place(request), sample)
+                self.add(self.locator.place(request), sample)
 
     def add(self, place: Place, sample: Sample) -> None:
         """Evaluate a sample of a viewer at a place."""
@@ -121,26 +111,24 @@ class QualityMonitor:
 
     def update(self, now: float) -> None:
         """Send this node's measurements and proposed caps to the cluster, and apply the caps that nodes agree on."""
-        if not self._config.enabled:
+        if not self.config.enabled:
             return
         agreement = self.agreement
-        elsewhere = round(1000 * (1 - self._share()))
+        elsewhere = round(1000 * (1 - self.share()))
         own = tuple(replace(place, elsewhere=elsewhere) for place in self.meter.summary(now))
-        self._node.set_quality(
-            agreement.propose(own, self._node.view(), now, moved_places(self._reroutes)), now
-        )
-        for place, kbps, reason in agreement.apply_agreed(self._node.view(), now):
+        self.node.set_quality(agreement.propose(own, self.node.view(), now, moved_places(self.reroutes)), now)
+        for place, kbps, reason in agreement.apply_agreed(self.node.view(), now):
             self.changes += 1
             where = f"zone {place[0] or '-'}" + (f", isp {place[1]}" if place[1] else "")
             change = "bitrate cap removed" if kbps is None else f"bitrate capped at {kbps} kbit/s"
             text = f"{where}: {change}: {reason}"
-            self._on_event(GossipEvent("quality", self._node.member.name, text, now))
-        self._caps.set_for_places({place: cap.kbps for place, cap in agreement.agreed.items()})
+            self.on_event(GossipEvent("quality", self.node.member.name, text, now))
+        self.caps.set_for_places({place: cap.kbps for place, cap in agreement.agreed.items()})
 
     def status(self) -> dict[str, Any]:
         """Quality and caps of all places."""
         places = [self._place_status(place, seen) for place, seen in self.agreement.stats.items()]
-        return {"self": self._node.member.name, "places": places, "samples": self.meter.samples}
+        return {"self": self.node.member.name, "places": places, "samples": self.meter.samples}
 
     def _place_status(self, place: ZoneIsp, seen: PlaceStats) -> dict[str, Any]:
         agreed = self.agreement.agreed.get(place)
@@ -160,10 +148,10 @@ class QualityMonitor:
         }
 
     def _is_sampled(self) -> bool:
-        return self._config.enabled and self._sampler.selects_next(time.monotonic())
+        return self.config.enabled and self._sampler.selects_next(time.monotonic())
 
     def _with_defaults(self, place: Place) -> ZoneIsp:
-        return place.zone or self._own_place[0], place.isp or self._own_place[1]
+        return place.zone or self.own_place[0], place.isp or self.own_place[1]
 
 
 def sample_of(cmcd: Cmcd, address: str) -> Sample | None:

@@ -25,7 +25,7 @@ def node(signer, ring):
 
 def sealed(signer, seals):
     token = signer.token()
-    return seals.seal(token, seals._verifiers.of(KeysFile()).verify(token), "a", "/@a/live/")
+    return seals.seal(token, seals.verifiers.of(KeysFile()).verify(token), "a", "/@a/live/")
 
 
 @pytest.mark.parametrize(
