@@ -15,8 +15,7 @@ from edge.net.log_file import check_path
 from edge.net.tls import PublicTls
 from edge.node.build import create_services, create_verifiers
 from edge.node.cdns import Cdns
-from edge.node.files import read_ring
-from edge.node.identity import read_key_file
+from edge.node.identity import read_key_file, read_ring
 from edge.node.orders.cdn_requests import read_purge_token
 from edge.node.orders.event_handlers import parse_handlers
 from edge.public.viewers.geo import Locator

@@ -14,8 +14,7 @@ from edge.dns.explain import DnsExplanation
 from edge.doctor import clocks, proxies
 from edge.doctor.addresses import Addresses
 from edge.doctor.congestion import check_congestion_control
-from edge.doctor.encoders import check_encoders
-from edge.doctor.failover import check_failover
+from edge.doctor.failover import check_encoders, check_failover
 from edge.doctor.members import AdminError, Member, check_members, fetch_json, fetch_members
 from edge.doctor.name_servers import check_name_servers
 from edge.doctor.nodes import NodeAnswer, Nodes

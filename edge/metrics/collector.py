@@ -13,12 +13,10 @@ from edge.dns.supervisor import NameServer
 from edge.gossip import GossipNode
 from edge.kubernetes.platform import Kubernetes
 from edge.metrics import cache, cluster, operations, viewers
-from edge.metrics.cdns import cdn_metrics
-from edge.metrics.census import census_metrics
-from edge.metrics.dns import dns_metrics
+from edge.metrics.cache import stream_metrics
 from edge.metrics.families import counter, gauge
-from edge.metrics.health import health_metrics, reroute_metrics
-from edge.metrics.streams import stream_metrics
+from edge.metrics.health import census_metrics, health_metrics, reroute_metrics
+from edge.metrics.routing import cdn_metrics, dns_metrics
 from edge.net.backup import BackupSocket
 from edge.net.discovery import Discovery
 from edge.net.file_watcher import FileWatcher

@@ -1,7 +1,11 @@
-"""Metrics of the viewers' health. Each node has its own viewers, so that sums are right also in a partition."""
+"""Metrics of viewers: their health, and their number for each stream.
+
+Each node has its own viewers, so that sums are right also in a partition. Only the metrics of streams have paths as
+labels.
+"""
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
 from prometheus_client.core import Metric
@@ -12,7 +16,9 @@ from edge.http.response import FULL
 from edge.http.services import ServiceIndex
 from edge.metrics.families import counter, gauge
 from edge.node.routing.reroutes import Rerouter
+from edge.node.viewers.census import CensusTaker
 from edge.node.viewers.health import HealthMonitor
+from edge.state.overload.traffic import CLIENTS_MIN
 from edge.state.view import ClusterView
 
 
@@ -100,4 +106,34 @@ def reroute_metrics(rerouter: Rerouter) -> Iterator[Metric]:
         "edge_reroute_steps_dropped",
         "Steps that were not taken, because the event log was full or names were too long.",
         rerouter.not_announced,
+    )
+
+
+def census_metrics(census: CensusTaker, streams_max: int) -> Iterator[Metric]:
+    """The largest `streams_max` streams of the cluster are named. A path that few viewers use may be their secret."""
+    by_stream = census.cluster.by_stream
+    named = [stream for stream, viewers in by_stream.items() if stream and viewers >= CLIENTS_MIN][
+        :streams_max
+    ]
+
+    def labelled(viewers: Mapping[str, float]) -> dict[str, float]:
+        other = sum(count for stream, count in viewers.items() if stream not in named)
+        return {stream: round(viewers.get(stream, 0), 3) for stream in named} | {"other": round(other, 3)}
+
+    yield gauge(
+        "edge_cluster_viewers",
+        "Distinct viewers of the whole cluster; equal on all nodes, so take the maximum.",
+        census.watching,
+    )
+    yield gauge(
+        "edge_cluster_stream_viewers",
+        "The same for each of the largest streams, and for all `other` ones.",
+        labelled(by_stream),
+        "stream",
+    )
+    yield gauge(
+        "edge_stream_viewers",
+        "This node's part of edge_cluster_stream_viewers, for sums by zone.",
+        labelled(census.own.watching),
+        "stream",
     )

@@ -8,13 +8,11 @@ from edge.decide.overload.policy import RETRY_AFTER_S
 from edge.gossip import GossipNode
 from edge.net.tls import PublicTls
 from edge.nginx import protocol
-from edge.nginx.certificates import CertificateFiles
 from edge.nginx.flags import FlagFiles
-from edge.nginx.seals import SecretsFile
+from edge.nginx.secret_files import CertificateFiles, SecretsFile, TicketFiles
 from edge.nginx.services import ServicesFile
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.status import StubStatus
-from edge.nginx.tickets import TicketFiles
 from edge.public.authorization import Authorizer
 from edge.public.overload.protection import Overload
 

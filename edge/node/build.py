@@ -1,6 +1,7 @@
 """Creates the parts of a node that serve viewers. Each part gets all that it needs when it is created."""
 
 import asyncio
+import logging
 import random
 import time
 from collections.abc import Callable, Collection
@@ -14,7 +15,7 @@ from edge.cache.cache import EdgeCache
 from edge.cache.settings import CacheSettings
 from edge.cache.upstream.client import UpstreamClient
 from edge.cache.upstream.origin import Origins
-from edge.config import Config
+from edge.config import CacheConfig, Config
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable
 from edge.decide.orders.cdn_changes import change_cdns
@@ -40,9 +41,7 @@ from edge.nginx.workers.snapshots import Snapshots
 from edge.nginx.workers.totals import Totals
 from edge.node.cdns import Cdns
 from edge.node.member_queries import MemberQueries
-from edge.node.memory import in_flight_bytes
-from edge.node.s3_keys import s3_key_files
-from edge.node.services import Services
+from edge.node.services import Services, s3_key_files
 from edge.node.viewers.census import CensusTaker
 from edge.node.viewers.health import HealthMonitor
 from edge.node.viewers.shared_viewers import SharedViewers
@@ -421,3 +420,27 @@ def create_verifiers(config: Config, wall: Callable[[], float] = time.time) -> V
 def local_url(config: Config, public: Address) -> str:
     """The URL at which this machine reaches the public port, which may listen on all addresses."""
     return f"{config.public.scheme}://{as_local(public)}"
+
+
+log = logging.getLogger(__name__)
+
+IN_FLIGHT_MIN_BYTES = 32 * 1024 * 1024
+
+
+def in_flight_bytes(cache: CacheConfig, limit_bytes: int) -> int:
+    """The limit for bodies that are not stored. The other half is for the process and its connections.
+
+    Args:
+        cache: settings.
+        limit_bytes: memory that the process may use.
+    """
+    if cache.in_flight_bytes:
+        return cache.in_flight_bytes
+    free_bytes = limit_bytes - cache.memory_bytes
+    if free_bytes < 2 * IN_FLIGHT_MIN_BYTES:
+        log.warning(
+            "cache.memory_bytes is %d MiB, but this process may use only %d MiB in all; it may be killed for "
+            "memory. Lower the setting, or raise the limit of the container",
+            *(cache.memory_bytes >> 20, limit_bytes >> 20),
+        )
+    return max(IN_FLIGHT_MIN_BYTES, min(cache.memory_bytes, free_bytes // 2))

@@ -17,8 +17,9 @@ from edge.gossip.node import Identity
 from edge.gossip.trust.signatures import UNSIGNED, Signing
 from edge.model import KEY_BYTES, ConfigError, Member
 from edge.net.key_files import create_key_file
-from edge.node.files import read_ring
+from edge.net.text_files import read_text
 from edge.wire.frame import SESSION_BYTES
+from edge.wire.keys import KeyRing
 from edge.wire.signatures import Signer
 
 _FIELD = "identity.file"
@@ -90,3 +91,14 @@ def _signing(config: Config) -> Signing:
     else:
         secret = create_identity_file(identity.file, _FIELD)
     return Signing(Signer(secret, config.node.cluster), identity.signatures, identity.pin_s)
+
+
+def read_ring(config: Config) -> KeyRing:
+    """Read the cluster's keys; without a keys file, derive a key from the cluster's name, which is not secret.
+
+    Raises:
+        ConfigError: the file cannot be read or is invalid.
+    """
+    if not config.gossip.keys_file:
+        return KeyRing.insecure(config.node.cluster)
+    return KeyRing.parse(read_text(config.gossip.keys_file, "gossip.keys_file"), config.gossip.keys_file)

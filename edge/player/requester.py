@@ -13,7 +13,6 @@ from typing import Literal, NamedTuple
 import aiohttp
 from yarl import URL
 
-from edge.player.cache_status import cache_result
 from edge.player.cmcd import PlayerState, cmcd_headers, cmcd_query
 from edge.player.counts import KINDS, Counts
 from edge.player.load_policy import FRAGMENT, LoadPolicy
@@ -289,3 +288,25 @@ def without_cmcd(url: str) -> str:
 async def sleep_until(at: float) -> None:
     """Sleep until a time, monotonic seconds."""
     await asyncio.sleep(max(0.0, at - time.monotonic()))
+
+
+_HIT = re.compile(r"hit|stale|updating", re.IGNORECASE)
+_STANDARD_HIT = re.compile(r";\s*hit\b")
+_COLLAPSED = re.compile(r";\s*collapsed\b")
+
+
+def cache_result(headers: Mapping[str, str]) -> str:
+    """`hit` at the nearest cache; `miss` there, but no request to the origin; `origin`; empty if unknown.
+
+    `Cache-Status` (RFC 9211) goes first. The other headers are those of CloudFront, Fastly, Akamai, Cloudflare and
+    nginx. In all of them the cache that is nearest to the viewer is the last.
+    """
+    if status := headers.get("Cache-Status"):
+        if _STANDARD_HIT.search(status.rpartition(",")[2]):
+            return "hit"
+        return "miss" if _STANDARD_HIT.search(status) or _COLLAPSED.search(status) else "origin"
+    if status := headers.get("X-Cache") or headers.get("CF-Cache-Status") or headers.get("X-Cache-Status"):
+        if _HIT.search(status.rpartition(",")[2]):
+            return "hit"
+        return "miss" if _HIT.search(status) else "origin"
+    return ""

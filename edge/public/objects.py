@@ -14,11 +14,10 @@ from edge.http.observer import Observer
 from edge.http.request import Client, Request
 from edge.http.response import Response
 from edge.public.authorization import Authorizer
-from edge.public.delivery import make_private, set_cors, set_response_headers
+from edge.public.delivery import PlaylistCompressor, make_private, set_cors, set_response_headers
 from edge.public.editor import Editor
 from edge.public.gate import PlaylistRole
 from edge.public.overload.caps import CapEnforcer
-from edge.public.playlists.compression import PlaylistCompressor
 from edge.public.playlists.session_start import BEGIN_SESSIONS, Admission, Admit
 from edge.public.playlists.uri_tokens import UriTokens
 

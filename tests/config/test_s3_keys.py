@@ -7,7 +7,7 @@ from edge.config.origins import parse_origins
 from edge.config.s3_keys import S3Keys, parse_s3_keys, s3_keys_in
 from edge.config.services import parse_services
 from edge.model import ConfigError
-from edge.node.s3_keys import read_s3_keys, s3_key_files
+from edge.node.services import read_s3_keys, s3_key_files
 
 KEYS = "AWS_ACCESS_KEY_ID=id\nAWS_SECRET_ACCESS_KEY=hunter2/+=\n"
 

@@ -7,7 +7,7 @@ import pytest
 import zstandard
 
 from cache.fake_origin import PLAYLIST, SEGMENT
-from edge.public.playlists.compression import choose_encoding
+from edge.public.delivery import choose_encoding
 
 SEGMENTS = b"".join(b"#EXTINF:2,\n%d.m4s\n" % n for n in range(7200))
 FILM = b"#EXTM3U\n#EXT-X-TARGETDURATION:2\n%b#EXT-X-ENDLIST\n" % SEGMENTS

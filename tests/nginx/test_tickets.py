@@ -7,8 +7,8 @@ from contextlib import AsyncExitStack
 import pytest
 
 from edge.net.tls_tickets import DAY_S, ticket_keys
+from edge.nginx.secret_files import TicketFiles
 from edge.nginx.shared_folder import SharedFolder
-from edge.nginx.tickets import TicketFiles
 from needs import needs
 from nginx.site import Site
 from tls_sessions import resumes

@@ -4,7 +4,7 @@ import pytest
 
 from edge.config import CacheConfig
 from edge.net.machine import memory_limit_bytes
-from edge.node.memory import IN_FLIGHT_MIN_BYTES, in_flight_bytes
+from edge.node.build import IN_FLIGHT_MIN_BYTES, in_flight_bytes
 
 MIB = 1 << 20
 NO_LIMIT_V1 = str((1 << 63) - 4096)

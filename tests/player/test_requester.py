@@ -6,9 +6,8 @@ import pytest
 from aiohttp import web
 
 from edge.player.access import Access, Ticket
-from edge.player.cache_status import cache_result
 from edge.player.cmcd import PlayerState
-from edge.player.requester import RateLimit, Request, Requester
+from edge.player.requester import RateLimit, Request, Requester, cache_result
 from edge.player.stream import PlaybackError, Resource
 from loadtest.load.drive.counters import Counters, Failure
 

@@ -11,8 +11,8 @@ from edge.nginx.headers import holder_fields
 from edge.nginx.keys import Fill
 from edge.nginx.workers.replies import Reply
 from edge.nginx.workers.transaction import Transaction
+from edge.public.delivery import compressed
 from edge.public.gate import Question
-from edge.public.playlists.compression import compressed
 from edge.public.routing.route_query import redirect_target
 
 

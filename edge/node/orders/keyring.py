@@ -18,7 +18,7 @@ from edge.gossip import GossipNode
 from edge.model import ConfigError, Durable, GossipEvent
 from edge.net.file_watcher import FileWatcher
 from edge.net.key_files import is_linked, rewrite_file
-from edge.node.files import read_ring
+from edge.node.identity import read_ring
 from edge.node.orders.events import DurableEvents
 from edge.wire import key_commands
 from edge.wire.key_commands import KeyCommand

@@ -1,1 +1,1 @@
-"""What the phases `admit`, `edit` and `deliver` do with playlists: links, tokens in them, and compression."""
+"""What the phases `admit` and `edit` share: the start of a session, and how tokens and nodes get into links."""

@@ -2,8 +2,8 @@
 
 import pytest
 
+from edge.demo.match.controller import Figures, describe
 from edge.demo.match.moments import MOMENTS
-from edge.demo.match.story import Figures, describe
 
 TOSS, STAR, WICKET, *_ = MOMENTS
 BEFORE = Figures(watching=300, stalls=2, prefetched=5)

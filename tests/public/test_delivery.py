@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from edge.http.response import Response
-from edge.public.playlists.compression import PlaylistCompressor, compressed
+from edge.public.delivery import PlaylistCompressor, compressed
 
 
 def playlist(first):
@@ -22,7 +22,7 @@ async def gzipped(compressor, body):
 @pytest.fixture
 def clock(monkeypatch):
     clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now)
-    monkeypatch.setattr("edge.public.playlists.compression.time", clock)
+    monkeypatch.setattr("edge.public.delivery.time", clock)
     return clock
 
 
@@ -38,7 +38,7 @@ async def test_old_versions_are_forgotten_and_a_playlist_in_use_is_compressed_on
 
 async def test_at_the_limit_the_least_recently_used_is_forgotten(clock, monkeypatch):
     first, second, third = (playlist(100) for _ in range(3))
-    monkeypatch.setattr("edge.public.playlists.compression._KEPT_MAX_BYTES", 2 * len(first))
+    monkeypatch.setattr("edge.public.delivery._KEPT_MAX_BYTES", 2 * len(first))
     compressor = PlaylistCompressor()
     results = [await gzipped(compressor, body) for body in (first, second, first, third)]
     assert await gzipped(compressor, first) is results[0]
