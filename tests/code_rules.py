@@ -20,7 +20,7 @@ IMPURE = re.compile(
 IMPURE_BUILTINS = {"open", "input", "print", "hash", "id"}  # hash() and id() differ between processes
 SET_METHODS = {"union", "intersection", "difference", "symmetric_difference"}
 ITERATING_BUILTINS = {"list", "tuple", "iter", "enumerate", "zip", "map", "filter", "reversed", "dict"}
-MAY_BE_IMPORTED = ("aiohttp.test_utils", "public.test_admission")
+MAY_BE_IMPORTED = ("aiohttp.test_utils",)
 LEFT_OVER = re.compile(r"\b(TO" + r"DO|FIX" + r"ME|XX" + r"X)\b")
 
 

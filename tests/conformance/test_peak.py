@@ -15,7 +15,7 @@ from edge.config import TOKEN_FIELD
 from edge.state.overload.traffic import Served
 from programs import run_edge
 from public.signing.signer import HOST, Signer
-from public.test_admission import HLS, MAIN, MULTIVARIANT
+from public.stream import HLS, MAIN, MULTIVARIANT
 from wait import until
 
 DASH = "/live/main.mpd"

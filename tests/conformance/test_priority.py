@@ -12,7 +12,7 @@ from edge.config import TOKEN_FIELD
 from edge.decide.overload.judge import Strain
 from nginx.site import reported, signing, viewers_of
 from public.signing.signer import Signer
-from public.test_admission import HLS, MAIN
+from public.stream import HLS, MAIN
 from wait import until
 
 RENDITIONS = ("/live/a/index.m3u8", "/live/b/index.m3u8")

@@ -25,7 +25,7 @@ from edge.decide.routing.zone_address import address_name
 from http_client import fetch
 from nginx.site import Site, nodes_for_viewers
 from public.signing.signer import HOST, Signer
-from public.test_admission import HIGH, HLS, LOW, MAIN, MEDIA, MULTIVARIANT
+from public.stream import HIGH, HLS, LOW, MAIN, MEDIA, MULTIVARIANT
 from wait import until
 
 pytestmark = pytest.mark.parametrize("backend", BACKENDS)

@@ -40,7 +40,7 @@ from nginx.site import (
     workers_of,
 )
 from public.signing.signer import Signer
-from public.test_admission import HLS, MAIN, MULTIVARIANT
+from public.stream import HLS, MAIN, MULTIVARIANT
 from tracing.conftest import collector  # noqa: F401
 from wait import PATIENCE_S, until
 

@@ -5,7 +5,7 @@ import pytest
 from cache.fake_origin import SEGMENT
 from needs import needs
 from nginx.site import viewers_of
-from public.test_admission import HIGH, HLS, LOW, MAIN, MEDIA, MULTIVARIANT
+from public.stream import HIGH, HLS, LOW, MAIN, MEDIA, MULTIVARIANT
 from wait import PATIENCE_S, until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]

@@ -15,7 +15,7 @@ from http_client import Viewer
 from needs import needs
 from nginx.site import Site, only_file
 from public.signing.signer import HOST, Signer
-from public.test_admission import HLS, MULTIVARIANT
+from public.stream import HLS, MULTIVARIANT
 
 pytestmark = [pytest.mark.integration, needs("nginx")]
 

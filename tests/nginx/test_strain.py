@@ -17,7 +17,7 @@ from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.strain import StrainMeter
 from needs import needs
 from nginx.site import backend
-from public.test_admission import HLS, MAIN, MULTIVARIANT
+from public.stream import HLS, MAIN, MULTIVARIANT
 from wait import until
 
 

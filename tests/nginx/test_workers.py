@@ -15,7 +15,7 @@ from edge.nginx.config import render
 from needs import needs
 from nginx.conftest import MEDIA
 from nginx.site import Site, backend, nodes_for_viewers, reported, total, workers_of
-from public.test_admission import HLS, MAIN, MULTIVARIANT
+from public.stream import HLS, MAIN, MULTIVARIANT
 from wait import until
 
 pytestmark = [pytest.mark.integration, needs("nginx")]

@@ -9,18 +9,10 @@ from cache.fake_origin import SEGMENT
 from edge.decide.routing.query import RouteAnswer, RouteQuery
 from edge.decide.routing.sessions import Reason, Refused, Session, Way
 from edge.state.view import VIEW_AGE_S
+from public.stream import HIGH, HLS, LOW, MAIN, MEDIA, MULTIVARIANT
 from wait import until
 
-MAIN, LOW, HIGH = "/live/main.m3u8", "/live/v240/playlist.m3u8", "/live/v720/playlist.m3u8"
-MULTIVARIANT = b"""#EXTM3U
-#EXT-X-STREAM-INF:BANDWIDTH=300000,RESOLUTION=426x240
-v240/playlist.m3u8
-#EXT-X-STREAM-INF:BANDWIDTH=3000000,RESOLUTION=1280x720
-v720/playlist.m3u8
-"""
-MEDIA = b"#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXT-X-MEDIA-SEQUENCE:7\n#EXTINF:2,\n7.m4s\n"
 VOD = b"#EXTM3U\n#EXT-X-TARGETDURATION:2\n#EXTINF:2,\n1.m4s\n#EXT-X-ENDLIST\n"
-HLS = {"Content-Type": "application/vnd.apple.mpegurl", "ETag": '"1"', "Cache-Control": "max-age=1"}
 
 
 @pytest.fixture

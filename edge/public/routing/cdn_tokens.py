@@ -24,7 +24,7 @@ from cryptography.hazmat.primitives.asymmetric import padding, rsa
 from edge.config import TOKEN_FIELD
 from edge.config.cdns import Cdn
 from edge.model import ConfigError
-from edge.net.text_files import decode_text
+from edge.net.text_files import SAVE_AS_UTF8, decode_text
 from edge.public.signing.container import claim_for_prefix
 from edge.public.signing.formats.cloudfront import create_policy, encode
 from edge.public.signing.keys import read_keys
@@ -91,6 +91,8 @@ def _cloudfront(cdn: Cdn) -> Sign:
 def _akamai(cdn: Cdn) -> Sign:
     try:
         key = bytes.fromhex(decode_text(_read(cdn)))
+    except UnicodeDecodeError:
+        raise ConfigError(_field(cdn), f"{cdn.signing_key_file} is not UTF-8 text", SAVE_AS_UTF8) from None
     except ValueError:
         key = b""
     if not key:

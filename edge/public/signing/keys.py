@@ -26,7 +26,7 @@ from jwt.algorithms import ECAlgorithm, HMACAlgorithm, OKPAlgorithm
 from jwt.exceptions import PyJWTError
 
 from edge.model import ConfigError
-from edge.net.text_files import decode_text
+from edge.net.text_files import SAVE_AS_UTF8, decode_text
 
 FIELD = "signing.keys_file"
 KEYS_MAX = 16
@@ -119,7 +119,9 @@ def parse_keys(content: bytes, path: str, field: str) -> tuple[Key, ...]:
     """
     try:
         found = msgspec.json.decode(decode_text(content))
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+    except UnicodeDecodeError:
+        raise ConfigError(field, f"{path} is not UTF-8 text", SAVE_AS_UTF8) from None
+    except (msgspec.DecodeError, RecursionError) as error:
         raise ConfigError(field, f"{path} is not JSON: {error}", _HINT) from None
     listed = found.get("keys") if isinstance(found, dict) else None
     if not isinstance(listed, list) or not 1 <= len(listed) <= KEYS_MAX:

@@ -10,7 +10,7 @@ from edge.decide.overload.caps import CapReason
 from edge.public.overload.caps import CMSD
 from edge.public.overload.pacing import paced_kbps
 from nginx.site import nodes_for_viewers
-from public.test_admission import HIGH, LOW, MAIN, MULTIVARIANT
+from public.stream import HIGH, LOW, MAIN, MULTIVARIANT
 from wait import until
 
 HEAD = "#EXTM3U\n#EXT-X-TARGETDURATION:6\n#EXT-X-MEDIA-SEQUENCE:10\n"  # 9.m4s is a sixth segment

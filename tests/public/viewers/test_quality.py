@@ -16,7 +16,7 @@ from edge.wire.frame import Decryptor
 from edge.wire.messages import Loads, decode, encode
 from http_client import fetch, metric_lines
 from programs import run_edge
-from public.test_admission import HIGH, HLS, LOW, MAIN, MEDIA, MULTIVARIANT
+from public.stream import HIGH, HLS, LOW, MAIN, MEDIA, MULTIVARIANT
 from wait import until
 
 PLACE = {
