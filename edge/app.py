@@ -76,6 +76,7 @@ from edge.public.routing.agent import serve_agent
 from edge.public.routing.zones import CurrentZones
 from edge.report.collector import ReportCollector
 from edge.report.recorder import Recorder
+from edge.state.viewers.usage import Usage
 
 if TYPE_CHECKING:
     from edge.tracing.observer import Tracing
@@ -145,6 +146,7 @@ class Node:
                 peer_tls=self._peer_tls,
                 observer=self._tracing or NO_OBSERVER,
                 on_event=on_event,
+                on_usage=self._on_usage,
                 zones=self.zones,
                 not_ready=self._takes_no_viewers,
                 purge=lambda request, path: PurgeMethod(self.events, self._admin.authorizer).handle(
@@ -273,7 +275,6 @@ class Node:
 
             # What operators see
             self.recorder = Recorder(config, gossip, serving, events, self.schedule)
-            serving.census.on_usage = self.recorder.add_usage
             self.reports = ReportCollector(
                 config.node.cluster, gossip, serving.queries, self.recorder, self.schedule
             )
@@ -541,6 +542,9 @@ class Node:
 
     def _count_order(self, origin: str) -> None:
         self.events.count(origin)
+
+    def _on_usage(self, usage: Usage) -> None:
+        self.recorder.add_usage(usage)
 
     def _on_gossip(self) -> None:
         """Act on what gossip may have changed."""

@@ -72,6 +72,7 @@ from edge.state.orders.revocations import Revocations
 from edge.state.overload.traffic import Traffic
 from edge.state.places import ZoneIsp
 from edge.state.viewers.token_use import Addresses, merge_addresses
+from edge.state.viewers.usage import Usage
 
 # Importing the modules for signed URLs takes 60 ms, so only nodes that may need them do so.
 if TYPE_CHECKING:
@@ -91,6 +92,7 @@ class Surroundings:
     peer_tls: ClientTls  # how the certificates of other nodes are verified
     observer: Observer
     on_event: Callable[[GossipEvent], None]  # called for each change that operators should see
+    on_usage: Callable[[Usage], None]  # gets what viewers have watched
     zones: CurrentZones
     not_ready: Callable[[], str]  # why this node should get no viewers; empty if it is ready
     purge: Purge  # answers PURGE requests
@@ -209,7 +211,7 @@ class Serving:
         # Viewers
         meter = HealthMeter(self.traffic.viewers, locator, lambda: live.durations)
         self.shared_viewers = SharedViewers(gossip, self.queries, self.traffic, self.overload, self.front)
-        self.census = CensusTaker(gossip, self.queries, self.traffic, meter, self.front)
+        self.census = CensusTaker(gossip, self.queries, self.traffic, meter, self.front, node.on_usage)
         self.unknown_tracks = UnknownTracks(self.cache, self.queries)
         self.health = HealthMonitor(
             gossip,
@@ -232,7 +234,7 @@ class Serving:
             front=self.front,
             authorizer=self.authorizer,
             load_shedder=LoadShedder(self.sessions, live, self.backend.holds, cdns, rng),
-            caps=self.enforcer,
+            enforcer=self.enforcer,
             sessions=self.sessions,
             editor=self.editor,
             steering=self.steering,

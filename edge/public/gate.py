@@ -97,7 +97,7 @@ class Gate:
     view: Callable[[], ClusterView]
     has_zone_address: bool
     authorizer: Authorizer | None
-    caps: CapEnforcer | None
+    enforcer: CapEnforcer | None
     is_watching: Callable[[Request], bool]  # whether the viewer has a session on this node
     sessions: SessionQueue
     _roles: BoundedDict[str, PlaylistRole] = field(default_factory=lambda: BoundedDict(PATTERNS_MAX))
@@ -160,7 +160,7 @@ class Gate:
         return not (is_rendition or self.is_watching(request))
 
     def _may_be_shed(self, request: Request, snapshot: GateSnapshot) -> bool:
-        if self.caps and self.caps.is_withheld(request):
+        if self.enforcer and self.enforcer.is_withheld(request):
             return True
         is_affected = snapshot.is_degraded if request.key.kind is Kind.PLAYLIST else snapshot.refuses_media
         return is_affected and not self._continues_live_session(request)

@@ -30,7 +30,7 @@ class ObjectPhases:
 
     cache: EdgeCache
     authorizer: Authorizer | None
-    caps: CapEnforcer | None
+    enforcer: CapEnforcer | None
     editor: Editor | None
     admit: Admit | None
     observer: Observer
@@ -96,8 +96,8 @@ class ObjectPhases:
             make_private(request, response)
         if is_for_peer:
             return
-        if self.caps:
-            self.caps.apply(request, response)
+        if self.enforcer:
+            self.enforcer.apply(request, response)
         set_response_headers(request, response)
         set_cors(request, response)
 

@@ -62,7 +62,7 @@ class PublicFeatures:
     front: FrontCache | None = None
     authorizer: Authorizer | None = None
     load_shedder: LoadShedder | None = None
-    caps: CapEnforcer | None = None
+    enforcer: CapEnforcer | None = None
     sessions: Sessions | None = None
     editor: Editor | None = None
     steering: SteeringApi | None = None
@@ -97,7 +97,7 @@ class PublicServer:
             view=lambda: self.routes.shards.table.view,
             has_zone_address=self.routes.zone_url != "",
             authorizer=self.features.authorizer,
-            caps=self.features.caps,
+            enforcer=self.features.enforcer,
             is_watching=self.features.sessions.is_watching if self.features.sessions else lambda _: True,
             sessions=self.features.sessions.overload.session_queue
             if self.features.sessions
@@ -194,8 +194,8 @@ class PublicServer:
             case Question.ACCESS if features.authorizer and request.client is not Client.PEER:
                 refusal = features.authorizer.authorize(request)
                 return refusal if isinstance(refusal, Response) else None
-            case Question.SHED if features.load_shedder and features.caps:
-                return features.load_shedder.shed(request) or features.caps.refuse_withdrawn(request)
+            case Question.SHED if features.load_shedder and features.enforcer:
+                return features.load_shedder.shed(request) or features.enforcer.refuse_withdrawn(request)
         return None
 
     async def _answer_endpoint(self, request: Request) -> Response | None:
@@ -271,7 +271,7 @@ def _object_phases(cache: EdgeCache, features: PublicFeatures) -> ObjectPhases:
     return ObjectPhases(
         cache=cache,
         authorizer=features.authorizer,
-        caps=features.caps,
+        enforcer=features.enforcer,
         editor=features.editor,
         admit=features.sessions.admit if features.sessions else None,
         observer=features.observer,

@@ -185,7 +185,7 @@ class Worker:
                 view=local.view,
                 has_zone_address=setup.member.zone_url != "",
                 authorizer=authorizer,
-                caps=local.enforcer,
+                enforcer=local.enforcer,
                 is_watching=self._counter.traffic.is_watching,
                 sessions=self._sessions,
             ),
@@ -195,7 +195,7 @@ class Worker:
             phases=ObjectPhases(
                 cache=local.cache,
                 authorizer=authorizer,
-                caps=local.enforcer,
+                enforcer=local.enforcer,
                 editor=self._editor,
                 admit=self._main.admit,
                 observer=self._observer,

@@ -60,12 +60,12 @@ class CensusTaker:
     traffic: Traffic  # counts bytes
     meter: HealthMeter  # counts the viewers of this process
     front: FrontCache | None  # counts those of other processes, if there is one
+    on_usage: Callable[[Usage], None]  # gets what viewers have watched
 
     def __post_init__(self) -> None:
         self._name = self.gossip.member.name
         self.cluster = Census()
         self.own = Part()
-        self.on_usage: Callable[[Usage], None] = lambda _: None
         self._secret = secrets.randbits(32)
         self._complete_at = -math.inf  # of `cluster`
         self._missed = 0  # intervals in a row without a part
