@@ -33,7 +33,7 @@ class CdnChange(NamedTuple):
         Raises:
             ConfigError: a setting is invalid.
         """
-        if self.action == "reset" or (self.action == "remove" and cdn is None):
+        if self.action == "reset":
             return cdn
         if self.action == "remove":
             return None

@@ -135,12 +135,11 @@ def check_zones(
         for zone, share in zone_shares(event, capacity).items():
             needed[zone] = needed.get(zone, 0.0) + share * needed_streams(event, scale_up_minutes)
     without_nodes = ClusterCapacity(node_capacity=capacity.node_capacity)
-    return {
-        zone: check_capacity(
-            math.ceil(round(needed[zone], 3)), capacity.zones.get(zone, without_nodes), safe_load
-        )
-        for zone in sorted(needed)
-    }
+    checks = {}
+    for zone in sorted(needed):
+        viewers = math.ceil(round(needed[zone], 3))  # a floating-point error must not add a viewer
+        checks[zone] = check_capacity(viewers, capacity.zones.get(zone, without_nodes), safe_load)
+    return checks
 
 
 def budget_factor(events: Iterable[ScheduledEvent], capacity: ClusterCapacity, zone: str) -> float:
@@ -154,9 +153,8 @@ def budget_factor(events: Iterable[ScheduledEvent], capacity: ClusterCapacity, z
     in_zone = capacity.zones.get(zone)
     if not upcoming or in_zone is None:
         return 1.0
-    share = (
-        sum(max(1, event.peak) * zone_shares(event, capacity).get(zone, 0.0) for event in upcoming) / total
-    )
+    expected = sum(max(1, event.peak) * zone_shares(event, capacity).get(zone, 0.0) for event in upcoming)
+    share = expected / total
     return min(BUDGET_FACTOR_MAX, max(BUDGET_FACTOR_MIN, share * capacity.nodes / in_zone.nodes))
 
 

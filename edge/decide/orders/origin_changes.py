@@ -51,7 +51,7 @@ def parse_url(url: str) -> str:
 def change_origins(
     configured: Sequence[OriginServer], changes: Iterable[OriginChange]
 ) -> tuple[OriginServer, ...]:
-    """The changed origins. If no one would get requests, the changes are not followed."""
+    """The configured origins with the changes applied; without them, if they would leave no origin with a weight."""
     by_url = {change.server.url: change for change in changes}
     changed = []
     for server in configured:
@@ -60,6 +60,7 @@ def change_origins(
             changed.append(server)
         elif change.action != "remove":
             changed.append(change.used_server._replace(url=server.url, bucket=server.bucket))
+    # The changes that are left are about origins that are not configured.
     added = [change for _, change in sorted(by_url.items()) if change.action in ("add", "drain")]
     changed += [change.used_server for change in added]
     changed = changed[:ORIGINS_MAX]

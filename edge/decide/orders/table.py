@@ -244,9 +244,8 @@ ANNOUNCEMENTS = OrderType[ScheduledEvent](
 SIGNING_KEYS = _text_type(EventKind.OVERRIDE, "signing-keys/")  # see `edge.node.orders.signing_key_orders`
 # These may hold an encrypted key. Their results are in the keys file, which operators edit.
 KEY_COMMANDS = _text_type(EventKind.OVERRIDE, key_commands.PREFIX, is_stored=False)
-FORGOTTEN_MEMBERS = _text_type(
-    EventKind.OVERRIDE, forgotten.PREFIX
-)  # gossip creates and applies these itself
+# Gossip creates and applies these itself.
+FORGOTTEN_MEMBERS = _text_type(EventKind.OVERRIDE, forgotten.PREFIX)
 CUSTOM_EVENTS = _text_type(EventKind.USER, "", 3600)
 
 # Nodes decide these.

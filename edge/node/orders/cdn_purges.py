@@ -31,6 +31,7 @@ from edge.node.orders.cdn_requests import (
     DROPPED,
     FAILED,
     OUTCOMES,
+    PENDING,
     TIMEOUT_S,
     Attempt,
     concerns,
@@ -64,6 +65,11 @@ class Outcome(NamedTuple):
     outcome: str
     problem: str
 
+    def continues(self, previous: Outcome) -> bool:
+        """Whether it has the same result as `previous`, and is about the purges right after those."""
+        has_same_result = (self.outcome, self.problem) == (previous.outcome, previous.problem)
+        return has_same_result and self.stream == previous.stream and self.first == previous.last + 1
+
 
 @dataclass(slots=True)
 class _Queue:
@@ -71,7 +77,7 @@ class _Queue:
 
     # Each purge with the time since when this node knows it; the next one first.
     pending: OrderedDict[Position, tuple[PurgeRecord, float]] = field(default_factory=OrderedDict)
-    # Also of purges that have not arrived yet: they are in another stream.
+    # An outcome may arrive before its purge, because the two may be in different streams.
     finished: BoundedDict[Position, Outcome] = field(default_factory=lambda: BoundedDict(RECORDS_MAX))
     failures: int = 0  # rounds of requests without a success, in a row
     problem: str = ""  # of the last one
@@ -79,19 +85,15 @@ class _Queue:
     task: asyncio.Task[None] | None = None
 
 
+@dataclass(eq=False, repr=False)
 class CdnPurges:
-    """The purges of the whole cluster at other CDNs, as this node knows them.
+    """The purges of the whole cluster at other CDNs, as this node knows them."""
 
-    Args:
-        node: the gossip core, which has the streams.
-        cdns: the other CDNs.
-        flush: processes new records, and sends them.
-    """
+    node: GossipNode  # the gossip core, which has the streams
+    cdns: Cdns
+    flush: Callable[[], None]  # processes new records, and sends them
 
-    def __init__(self, node: GossipNode, cdns: Cdns, flush: Callable[[], None]) -> None:
-        self._node = node
-        self._cdns = cdns
-        self._flush = flush
+    def __post_init__(self) -> None:
         self._queues = BoundedDict[str, _Queue](_CDNS_MAX)
         self._serial = 0  # of the last entry that was read
         self._changed = asyncio.Event()
@@ -117,7 +119,7 @@ class CdnPurges:
     def names_for(self, purge: Purge) -> tuple[str, ...]:
         """The CDNs that have to get a purge."""
         return tuple(
-            name for name, cdn in self._purging().items() if concerns(cdn, purge, self._cdns.services)
+            name for name, cdn in self._purging().items() if concerns(cdn, purge, self.cdns.services)
         )
 
     def describe(self, records: Iterable[PurgeRecord]) -> dict[str, dict[str, Any]]:
@@ -127,14 +129,16 @@ class CdnPurges:
             for name in record.cdns:
                 queue = self._queue(name)
                 position = (record.stream, record.number)
-                found = queue.finished.get(position)
-                outcome, problem = (found.outcome, found.problem) if found else ("pending", queue.problem)
-                states[name] = worse(states.get(name), {"outcome": outcome, "problem": problem})
+                if finished := queue.finished.get(position):
+                    state = {"outcome": finished.outcome, "problem": finished.problem}
+                else:
+                    state = {"outcome": PENDING, "problem": queue.problem}
+                states[name] = worse(states.get(name), state)
         return states
 
     def process(self) -> None:
         """Read the new entries of the streams, before they are applied and may be removed."""
-        streams = self._node.purges.streams
+        streams = self.node.purges.streams
         if self._serial == streams.serial:
             return
         entries = streams.after(self._serial, len(streams))
@@ -145,9 +149,8 @@ class CdnPurges:
                 self._add(name, record)
             if record.key.startswith(CDN_OUTCOME):
                 with suppress(msgspec.DecodeError):  # it may need a newer version
-                    self._finish(
-                        record.key.removeprefix(CDN_OUTCOME), msgspec.json.decode(record.body, type=Outcome)
-                    )
+                    outcome = msgspec.json.decode(record.body, type=Outcome)
+                    self._finish(record.key.removeprefix(CDN_OUTCOME), outcome)
 
     async def run(self) -> None:
         """Send purges to the CDNs until cancelled."""
@@ -155,18 +158,20 @@ class CdnPurges:
         async with create_client(timeout=timeout) as http, asyncio.TaskGroup() as tasks:
             while True:
                 for name, queue in self._queues.items():
-                    is_free = queue.task is None or queue.task.done()
-                    if is_free and time.monotonic() >= queue.not_before and (records := self._own(queue)):
+                    is_sending = queue.task is not None and not queue.task.done()
+                    if is_sending or time.monotonic() < queue.not_before:
+                        continue
+                    if records := self._next_to_send(queue):
                         queue.task = tasks.create_task(self._send(http, name, queue, records))
                         queue.task.add_done_callback(lambda _: self._changed.set())
                 with suppress(TimeoutError):
-                    async with asyncio.timeout(_CHECK_EVERY_S):
-                        await self._changed.wait()
+                    await asyncio.wait_for(self._changed.wait(), _CHECK_EVERY_S)
                 self._changed.clear()
 
     def _purging(self) -> dict[str, Cdn]:
+        """The CDNs that nodes are responsible for purging, by name."""
         return {
-            state.cdn.name: state.cdn for state in self._cdns.selector.states if state.cdn.purge != "external"
+            state.cdn.name: state.cdn for state in self.cdns.selector.states if state.cdn.purge != "external"
         }
 
     def _queue(self, name: str) -> _Queue:
@@ -175,6 +180,7 @@ class CdnPurges:
         return self._queues[name]
 
     def _add(self, name: str, record: PurgeRecord) -> None:
+        """Queue a purge for a CDN, unless its outcome is known already. A full queue drops its first purge."""
         queue = self._queue(name)
         position = (record.stream, record.number)
         if position in queue.finished:
@@ -185,32 +191,39 @@ class CdnPurges:
             (stream, number), (oldest, _) = queue.pending.popitem(last=False)
             problem = f"{PENDING_MAX} others are waiting"
             self._finish(name, Outcome(stream, number, number, DROPPED, problem))
-            if self._senders()(oldest):
+            if self._own_purges_filter()(oldest):
                 self._count(name, oldest, Attempt(DROPPED, problem))
 
     def _finish(self, name: str, outcome: Outcome) -> None:
+        """Take purges out of a CDN's queue, and remember their outcome. Only a success replaces an earlier outcome."""
         queue = self._queue(name)
-        for number in range(max(outcome.first, outcome.last - REQUESTS_MAX), outcome.last + 1):
+        # An outcome covers at most one round of requests. A false one must not cause a long loop.
+        first = max(outcome.first, outcome.last - REQUESTS_MAX)
+        for number in range(first, outcome.last + 1):
             position = (outcome.stream, number)
             queue.pending.pop(position, None)
             if outcome.outcome == DONE or position not in queue.finished:
                 queue.finished.put(position, outcome)
 
-    def _senders(self) -> Callable[[PurgeRecord], bool]:
-        """A function that says whether this node has to send a purge."""
-        node = self._node
-        me = self._node.member.name
+    def _own_purges_filter(self) -> Callable[[PurgeRecord], bool]:
+        """A function that says whether this node has to send a purge.
+
+        A node sends the purges that it has accepted. The first live member also sends those of nodes that are gone.
+        """
+        node = self.node
+        me = node.member.name
         if time.monotonic() < self._started_at + SETTLE_S or node.caught_up_at is None:
+            # Others may have sent the older purges, so it sends only those that this process has accepted.
             return lambda record: record.stream == node.purges.stream
         alive = {peer.name for peer in node.view().alive} | {me}
         is_first = me == min(alive)
         return lambda record: record.origin == me or (is_first and record.origin not in alive)
 
-    def _own(self, queue: _Queue) -> list[PurgeRecord]:
-        """The next purges that this node has to send."""
+    def _next_to_send(self, queue: _Queue) -> list[PurgeRecord]:
+        """The next purges that this node has to send; only one while the CDN fails."""
         if not queue.pending:
             return []
-        records = filter(self._senders(), (record for record, _ in queue.pending.values()))
+        records = filter(self._own_purges_filter(), (record for record, _ in queue.pending.values()))
         return list(islice(records, 1 if queue.failures else REQUESTS_MAX))
 
     async def _send(
@@ -221,16 +234,20 @@ class CdnPurges:
         now = time.monotonic()
         ended = list[tuple[PurgeRecord, Attempt]]()
         for record, attempt in zip(records, attempts, strict=True):
-            if (waiting := queue.pending.get((record.stream, record.number))) is None:
+            position = (record.stream, record.number)
+            if position not in queue.pending:  # meanwhile it was dropped, or another node has finished it
                 continue
-            if attempt.outcome or now - waiting[1] >= GIVE_UP_S:
-                ended.append((record, attempt._replace(outcome=attempt.outcome or FAILED)))
+            _, waiting_since = queue.pending[position]
+            if attempt.outcome != PENDING:
+                ended.append((record, attempt))
+            elif now - waiting_since >= GIVE_UP_S:
+                ended.append((record, attempt._replace(outcome=FAILED)))
             else:  # so that a purge that always fails does not hold up the others
-                queue.pending.move_to_end((record.stream, record.number))
-        if failed := [attempt for attempt in attempts if not attempt.outcome]:
+                queue.pending.move_to_end(position)
+        if failed := [attempt for attempt in attempts if attempt.outcome == PENDING]:
             pause_s = RETRY_S[min(queue.failures, len(RETRY_S) - 1)]
             queue.not_before = now + max(pause_s, *(attempt.retry_after_s for attempt in failed))
-            queue.failures = queue.failures + 1
+            queue.failures += 1
             queue.problem = failed[0].problem
             log.warning("purges at CDN %s wait for %.0f s: %s", name, queue.not_before - now, queue.problem)
         else:
@@ -243,29 +260,29 @@ class CdnPurges:
         if (cdn := self._purging().get(name)) is None:
             return Attempt(FAILED, "this node does not know how to purge there")
         try:
-            return await send(http, cdn, purge_of(record), self._cdns.services)
+            return await send(http, cdn, purge_of(record), self.cdns.services)
         except ConfigError:
             return Attempt(FAILED, "it needs a newer version")
 
     def _publish(self, name: str, queue: _Queue, ended: list[tuple[PurgeRecord, Attempt]]) -> None:
+        """Tell all nodes the outcomes of some purges. Consecutive purges with the same outcome share one record."""
         outcomes: list[Outcome] = []
         for record, attempt in ended:
-            outcome = Outcome(
-                record.stream, record.number, record.number, attempt.outcome, attempt.problem[:_PROBLEM_MAX]
-            )
-            if outcomes and outcomes[-1]._replace(first=outcome.first, last=outcomes[-1].last + 1) == outcome:
+            problem = attempt.problem[:_PROBLEM_MAX]
+            outcome = Outcome(record.stream, record.number, record.number, attempt.outcome, problem)
+            if outcomes and outcome.continues(outcomes[-1]):
                 outcome = outcome._replace(first=outcomes.pop().first)
             outcomes.append(outcome)
         orders = [Order(CDN_OUTCOME + name, msgspec.json.encode(outcome).decode()) for outcome in outcomes]
         try:
-            self._node.purges.create(orders, time.monotonic())
+            self.node.purges.create(orders, time.monotonic())
         except EventRejectedError:  # this node is behind with its own cache; the purges are sent again
             queue.not_before = max(queue.not_before, time.monotonic() + RETRY_S[0])
             return
         for record, attempt in ended:
             self._count(name, record, attempt)
         self.process()
-        self._flush()
+        self.flush()
 
     def _count(self, name: str, record: PurgeRecord, attempt: Attempt) -> None:
         self._results[name, attempt.outcome] += 1

@@ -21,6 +21,7 @@ RETRY_AFTER_MAX_S = 3600.0
 FASTLY_API = "https://api.fastly.com"
 OUTCOMES = ("done", "partial", "failed", "dropped", "unsupported")
 DONE, PARTIAL, FAILED, DROPPED, UNSUPPORTED = OUTCOMES
+PENDING = "pending"  # there is no outcome yet, and the purge will be sent again
 _TRY_AGAIN = frozenset((408, 429))  # and all errors of the server
 
 
@@ -35,7 +36,7 @@ class PurgeRequest(NamedTuple):
 class Attempt(NamedTuple):
     """The result of one request."""
 
-    outcome: str  # one of `OUTCOMES`; empty if it may succeed later
+    outcome: str  # one of `OUTCOMES`, or `PENDING`
     problem: str = ""
     retry_after_s: float = 0.0  # as the CDN demands
 
@@ -46,7 +47,7 @@ class UnsupportedError(Exception):
 
 def worse(first: dict[str, str] | None, second: dict[str, str]) -> dict[str, str]:
     """Of the states of two purges at one CDN, the one that stands for both: pending, a failure, partial, done."""
-    ranks = {DONE: 0, PARTIAL: 1, "pending": 3}
+    ranks = {DONE: 0, PARTIAL: 1, PENDING: 3}
     return max(first or second, second, key=lambda state: ranks.get(state["outcome"], 2))
 
 
@@ -57,14 +58,14 @@ def concerns(cdn: Cdn, purge: Purge, services: ServiceTable) -> bool:
     path, left_out = split_prefix(purge.value) if purge.what == "prefix" else (purge.value, ())
     if cdn.serves(_service_name(path, services)):
         return True
-    below = (
-        prefix
-        for service in services.services
-        if cdn.serves(service.name)
+    if purge.what != "prefix":
+        return False
+    # A short prefix, such as `/`, also matches the objects of services whose own prefixes begin with it.
+    served = (service for service in services.services if cdn.serves(service.name))
+    return any(
+        prefix.startswith(path) and not prefix.startswith(left_out)
+        for service in served
         for prefix in service_prefixes(services, service, "/")
-    )
-    return purge.what == "prefix" and any(
-        prefix.startswith(path) and not prefix.startswith(left_out) for prefix in below
     )
 
 
@@ -80,26 +81,37 @@ def purge_request(cdn: Cdn, purge: Purge, services: ServiceTable, token: str) ->
     is_everything = purge.what == "prefix" and path == "/"
     if is_everything and (purge.soft or not _covers(purge, cdn, services)):
         raise UnsupportedError("it would have to remove all of its objects; purge tags or URLs instead")
-    soft = {"Fastly-Soft-Purge": "1"} if purge.soft else {}
     if cdn.purge == "http":
-        if purge.what == "tag":
-            raise UnsupportedError("it cannot purge by tag")
-        headers = {"Authorization": f"Bearer {token}"} if token else {}
-        target = path + ("*" if purge.what == "prefix" else "")
-        return PurgeRequest("PURGE", (cdn.purge_url or cdn.url).rstrip("/") + target, headers | soft)
+        return _http_request(cdn, purge, path, token)
+    return _fastly_request(cdn, purge, path, token)
+
+
+def _http_request(cdn: Cdn, purge: Purge, path: str, token: str) -> PurgeRequest:
+    if purge.what == "tag":
+        raise UnsupportedError("it cannot purge by tag")
+    headers = {"Authorization": f"Bearer {token}"} if token else {}
+    target = f"{path}*" if purge.what == "prefix" else path
+    server = (cdn.purge_url or cdn.url).rstrip("/")
+    return PurgeRequest("PURGE", server + target, headers | _soft_header(purge))
+
+
+def _fastly_request(cdn: Cdn, purge: Purge, path: str, token: str) -> PurgeRequest:
+    """Fastly's API can purge a URL, a tag, or everything."""
     api = (cdn.purge_url or FASTLY_API).rstrip("/")
-    headers = {"Fastly-Key": token}
+    headers = {"Fastly-Key": token} | _soft_header(purge)
     if purge.what == "url":
         url = urlsplit(cdn.url)
-        return PurgeRequest("POST", f"{api}/purge/{url.netloc}{url.path.rstrip('/')}{path}", headers | soft)
-    if purge.what == "prefix" and not is_everything:
+        return PurgeRequest("POST", f"{api}/purge/{url.netloc}{url.path.rstrip('/')}{path}", headers)
+    if purge.what == "prefix" and path != "/":
         raise UnsupportedError("it cannot purge by prefix; purge tags or URLs instead")
     if not cdn.fastly_service:
         raise UnsupportedError(f"it cannot purge by {purge.what} without fastly_service")
-    service = f"{api}/service/{cdn.fastly_service}"
-    if purge.what == "tag":
-        return PurgeRequest("POST", f"{service}/purge/{quote(purge.value, safe='')}", headers | soft)
-    return PurgeRequest("POST", f"{service}/purge_all", headers)
+    action = f"purge/{quote(purge.value, safe='')}" if purge.what == "tag" else "purge_all"
+    return PurgeRequest("POST", f"{api}/service/{cdn.fastly_service}/{action}", headers)
+
+
+def _soft_header(purge: Purge) -> dict[str, str]:
+    return {"Fastly-Soft-Purge": "1"} if purge.soft else {}
 
 
 def read_purge_token(cdn: Cdn) -> str:
@@ -116,24 +128,23 @@ async def send(http: aiohttp.ClientSession, cdn: Cdn, purge: Purge, services: Se
     """Send a purge once."""
     try:
         token = await asyncio.to_thread(read_purge_token, cdn) if cdn.purge_token_file else ""
-        wanted = purge_request(cdn, purge, services, token)
-        url = URL(wanted.url, encoded=True)
+        method, url, headers = purge_request(cdn, purge, services, token)
         async with http.request(
-            wanted.method, url, headers=wanted.headers, allow_redirects=False
+            method, URL(url, encoded=True), headers=headers, allow_redirects=False
         ) as response:
             status = response.status
             retry_after = response.headers.get("Retry-After", "")
     except UnsupportedError as error:
         return Attempt(UNSUPPORTED, str(error))
     except TimeoutError:
-        return Attempt("", f"no answer within {TIMEOUT_S:g} s")
+        return Attempt(PENDING, f"no answer within {TIMEOUT_S:g} s")
     except (aiohttp.ClientError, ConfigError, ValueError) as error:  # ValueError: a line break in the token
-        return Attempt("", str(error) or type(error).__name__)
+        return Attempt(PENDING, str(error) or type(error).__name__)
     if status < 300 or (status == 404 and cdn.purge == "http"):  # some servers say so if nothing was stored
         left = _may_be_left(cdn, purge)
         return Attempt(PARTIAL, f"status {status}; {left}; see purge_covers") if left else Attempt(DONE)
     if status >= 500 or status in _TRY_AGAIN:
-        return Attempt("", f"status {status}", min(RETRY_AFTER_MAX_S, _seconds_of(retry_after)))
+        return Attempt(PENDING, f"status {status}", min(RETRY_AFTER_MAX_S, _seconds_of(retry_after)))
     return Attempt(FAILED, f"status {status}")
 
 
@@ -170,8 +181,10 @@ def _covers(purge: Purge, cdn: Cdn, services: ServiceTable) -> bool:
     prefix, left_out = split_prefix(purge.value)
     if any(cdn.serves(_service_name(path, services)) for path in left_out):
         return False
+    if not prefix.startswith(SCOPE):  # it is not limited to one service
+        return True
     served = cdn.services or [service.name for service in services.services]
-    return not prefix.startswith(SCOPE) or list(served) == [_service_name(prefix, services)]
+    return list(served) == [_service_name(prefix, services)]
 
 
 def _service_name(path: str, services: ServiceTable) -> str:

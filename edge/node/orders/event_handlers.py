@@ -64,17 +64,16 @@ class EventHandlers:
 
     async def run(self) -> None:
         """Handle events until cancelled."""
-        if self._handlers:
-            async with (
-                create_client() as http,
-                asyncio.TaskGroup() as tasks,
-            ):
-                for handler in self._handlers:
-                    tasks.create_task(self._work(handler, http))
-                if os.getpid() == 1:
-                    tasks.create_task(self._reap_orphans())
+        if not self._handlers:
+            return
+        async with create_client() as http, asyncio.TaskGroup() as tasks:
+            for handler in self._handlers:
+                tasks.create_task(self._work(handler, http))
+            if os.getpid() == 1:
+                tasks.create_task(self._reap_orphans())
 
     def _on_event(self, event: Durable) -> None:
+        """Queue an event for each handler of its key, unless that handler has had it or a later one."""
         for handler in self._handlers:
             # An event that a full event log has evicted may arrive again from another node.
             if handler.key == event.key and event.rank > handler.latest:
@@ -155,8 +154,11 @@ async def _handle(handler: _Handler, event: Durable, http: aiohttp.ClientSession
 
 
 async def _execute(command: str, event: Durable) -> str:
+    """Run a command, and kill it if this is cancelled. Return why it failed; empty if it did not."""
     process = await asyncio.create_subprocess_exec(
-        *(command, event.key, event.body),
+        command,
+        event.key,
+        event.body,
         stdin=asyncio.subprocess.DEVNULL,
         stdout=_STANDARD_ERROR,
         start_new_session=True,  # so that it can be killed together with its children

@@ -27,7 +27,8 @@ def purge_json(node: GossipNode, entry: Entry, count: int = 1) -> dict[str, Any]
     batch = {"purge_id": f"{record.stream:x}-{record.number:x}-{count:x}", "count": count}
     fields = {"kind": "purge", "key": record.key, "body": record.body}
     if record.is_revocation:
-        fields |= {"kind": "revocation", "key": "".join(ids_in(record)[-1:])}
+        ids = ids_in(record)
+        fields |= {"kind": "revocation", "key": ids[-1] if ids else ""}
     return fields | _progress(node, record, *node.purge_reached(entry)) | batch
 
 
@@ -37,15 +38,15 @@ def entries_of(node: GossipNode, ident: str) -> list[Entry]:
         stream, last, count = (int(part, 16) for part in ident.split("-"))
     except ValueError:
         return []
-    entries = [
-        node.purges.streams.find(stream, last - back) for back in reversed(range(min(count, PURGE_BATCH_MAX)))
-    ]
+    first = last + 1 - min(count, PURGE_BATCH_MAX)
+    entries = [node.purges.streams.find(stream, number) for number in range(first, last + 1)]
     return [entry for entry in entries if entry] if all(entries) else []
 
 
 def _progress(
     node: GossipNode, order: Durable | PurgeRecord, reached: list[str], acted_s: Mapping[str, float]
 ) -> dict[str, Any]:
+    """The fields that events and purges share: who created it and when, and which nodes have acknowledged it."""
     audience = node.audience()
     unreachable = [peer.name for peer in node.view().nodes if peer.member.status is Status.UNREACHABLE]
     return {

@@ -51,7 +51,7 @@ _RENEW_EVERY_S = 600.0
 _RENEW_BELOW_S = TTL_MAX_S / 2
 STORE_TIMEOUT_S = 3.0
 APPLY_TIMEOUT_S = 2.0
-# For the purges before it. This slows down a client that sends more than the node applies.
+# So long a purge waits for those before it. This slows down a client that sends more than the node applies.
 TURN_TIMEOUT_S = 4.0
 LISTED_MAX = 1024  # purges
 ORIGINS_MAX = 64
@@ -104,21 +104,19 @@ class DurableEvents:
                 self._call_handlers(event)
                 self.store.when_stored(partial(self._confirm, event))
 
-    def create_purge(self, fields: dict[str, Any]) -> dict[str, Any]:
+    async def create_purge_gently(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Create purges from one of `KINDS` or `BATCHES`, and perhaps `soft` and `ttl_s`: all of them, or none.
+
+        It pauses while it checks a large batch, so that viewers' requests do not wait.
 
         Raises:
             ConfigError: a path or tag cannot be purged.
             EventRejectedError: this node cannot take so many now.
         """
-        return self._create_purges(list(self._orders(fields)))
-
-    async def create_purge_gently(self, fields: dict[str, Any]) -> dict[str, Any]:
-        """As `create_purge`, with pauses for viewers."""
         orders = []
-        for order in self._orders(fields):
+        for order in self._purge_orders(fields):
             orders.append(order)
-            if not len(orders) % _CHECKED_AT_ONCE:
+            if len(orders) % _CHECKED_AT_ONCE == 0:
                 await asyncio.sleep(PAUSE_S)
         return await self.append(orders)
 
@@ -129,9 +127,11 @@ class DurableEvents:
             EventRejectedError: this node cannot take so many now.
         """
         with suppress(TimeoutError):
-            async with asyncio.timeout(APPLY_TIMEOUT_S):
-                await self.purges.wait_for_room(len(orders))
-        return self._create_purges(orders)
+            await asyncio.wait_for(self.purges.wait_for_room(len(orders)), APPLY_TIMEOUT_S)
+        entries = self.node.purges.create(orders, time.monotonic())
+        self.process()
+        self.flush()
+        return self._purges_json(entries)
 
     def create_user_event(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Create a custom event from `key`, and perhaps `body` and `ttl_s`.
@@ -154,9 +154,8 @@ class DurableEvents:
         key, body = order_type.write(order)
         kind = order_type.kind
         if len(key) > PATH_MAX_BYTES:
-            raise ConfigError(
-                kind.name.lower(), f"has {len(key)} characters", f"use at most {PATH_MAX_BYTES}"
-            )
+            hint = f"use at most {PATH_MAX_BYTES}"
+            raise ConfigError(kind.name.lower(), f"has {len(key)} characters", hint)
         ttl_s = order_type.ttl_s if ttl_s is None else ttl_s
         return self._on_created(self.node.create_event(kind, key, body, ttl_s, time.monotonic()))
 
@@ -202,21 +201,21 @@ class DurableEvents:
 
     def renew(self, has_effect: HasEffect, wall_s: float) -> None:
         """Renew the orders that still have an effect and would expire soon, if this is the first live member."""
-        if min((node.name for node in self.node.view().alive), default="") != self.node_name:
+        first_member = min((node.name for node in self.node.view().alive), default="")
+        if first_member != self.node_name:
             return
         expiring = [
             event for event in self.node.durables() if event.expires_ms / 1000 - wall_s < _RENEW_BELOW_S
         ]
-        renewed = (order_type for order_type in ORDER_TYPES if order_type.renewal is Renewal.CLUSTER)
-        for order_type, event in product(renewed, expiring):
+        renewed_types = (order_type for order_type in ORDER_TYPES if order_type.renewal is Renewal.CLUSTER)
+        for order_type, event in product(renewed_types, expiring):
             order = order_type.read(event)
             if order and has_effect[order_type](order):
                 # The body is not written anew, because it may have fields of a later version.
                 with suppress(EventRejectedError):  # it will be tried again
                     now = time.monotonic()
-                    self._on_created(
-                        self.node.create_event(event.kind, event.key, event.body, TTL_MAX_S, now)
-                    )
+                    renewed = self.node.create_event(event.kind, event.key, event.body, TTL_MAX_S, now)
+                    self._on_created(renewed)
 
     def forget_member(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Remove the member `name`, which is unreachable or has left, from the tables of all nodes.
@@ -240,13 +239,14 @@ class DurableEvents:
 
     async def acknowledge(self, created: dict[str, Any]) -> dict[str, Any]:
         """Wait until what was just created is stored, and a purge applied. Return its description for the response."""
+        # `created` describes either entries of a purge stream or one durable event.
         entries = entries_of(self.node, created.get("purge_id", ""))
         event = None if entries else self._find(created["kind"], created["key"])
         if event and not is_stored(event):
             return created
         disk_problem, other_problem, _ = await asyncio.gather(
             self._wait_until_stored(),
-            self._save(event),
+            self._save_elsewhere(event),
             self._wait_for_turn(entries[-1].serial if entries else 0),
         )
         if entries:  # meanwhile, more nodes may have acknowledged it
@@ -279,16 +279,18 @@ class DurableEvents:
     def changes_since(self, known: frozenset[object]) -> tuple[list[dict[str, Any]], frozenset[object]]:
         """What is not in `known`, as in `to_json`; and the value of `known` for the next call."""
         entries = self.node.purges.latest(LISTED_MAX, time.monotonic())
-        copied = {(entry.record.origin, entry.record.at) for entry in entries}
+        # A purge may also be copied into a durable event. It is listed only once, as an entry of its stream.
+        listed_purges = {(entry.record.origin, entry.record.at) for entry in entries}
         events = [
             event
             for event in self.node.durables()
-            if event.kind is not EventKind.PURGE or (event.origin, event.at) not in copied
+            if event.kind is not EventKind.PURGE or (event.origin, event.at) not in listed_purges
         ]
         new = [event_json(self.node, event) for event in events if event not in known]
         new += [self._purges_json([entry]) for entry in entries if entry.serial not in known]
         new.sort(key=lambda event: event["time"])
-        return new, frozenset((*events, *(entry.serial for entry in entries)))
+        serials = (entry.serial for entry in entries)
+        return new, frozenset((*events, *serials))
 
     def count(self, origin: str) -> None:
         """Count events by origin, to find a node that creates too many; beyond `ORIGINS_MAX` nodes as `OTHERS`."""
@@ -310,58 +312,55 @@ class DurableEvents:
         self.flush()
         return event_json(self.node, event)
 
-    def _orders(self, fields: dict[str, Any]) -> Iterator[Order]:
+    def _purge_orders(self, fields: dict[str, Any]) -> Iterator[Order]:
+        """One order for each URL, prefix and tag in an operator's request."""
         soft = fields.get("soft", False)
         ttl_s = fields.get("ttl_s", PURGE_TTL_S)
-        named = [(what, fields[what]) for what in KINDS if what in fields]
-        named += [(what, value) for name, what in BATCHES.items() for value in fields.get(name, ())]
-        for what, value in named:
-            first, left_out = split_prefix(value) if what == "prefix" else (value, ())
-            inside = value if what == "tag" else join_prefix(self.target_of(first, f"purge.{what}"), left_out)
-            purge = Purge(what, inside, soft)
-            if len(key := f"{what}:{purge.value}") > PURGE_MAX_BYTES:
+        requested = [(what, fields[what]) for what in KINDS if what in fields]
+        requested += [(what, value) for name, what in BATCHES.items() for value in fields.get(name, ())]
+        for what, value in requested:
+            purge = Purge(what, self._inside_cluster(what, value), soft)
+            key = f"{what}:{purge.value}"
+            if len(key) > PURGE_MAX_BYTES:
                 raise ConfigError(what, f"has {len(key)} characters", f"use at most {PURGE_MAX_BYTES}")
             yield Order(key, SOFT if soft else HARD, ttl_s, self.cdns.names_for(purge))
 
-    def _create_purges(self, orders: list[Order]) -> dict[str, Any]:
-        entries = self.node.purges.create(orders, time.monotonic())
-        self.process()
-        self.flush()
-        return self._purges_json(entries)
+    def _inside_cluster(self, what: What, value: str) -> str:
+        """An operator's URL or prefix as the cache knows it. A tag stays as it is."""
+        if what == "tag":
+            return value
+        url, left_out = split_prefix(value) if what == "prefix" else (value, ())
+        return join_prefix(self.target_of(url, f"purge.{what}"), left_out)
 
     def _purges_json(self, entries: list[Entry]) -> dict[str, Any]:
         cdns = self.cdns.describe(entry.record for entry in entries)
         return purge_json(self.node, entries[-1], len(entries)) | {"cdns": cdns}
 
     def _find(self, kind: str, key: str) -> Durable | None:
-        return next(
-            (event for event in self.node.durables() if (event.kind.name.lower(), event.key) == (kind, key)),
-            None,
-        )
+        of_kind = (event for event in self.node.durables() if event.kind.name.lower() == kind)
+        return next((event for event in of_kind if event.key == key), None)
 
     async def _wait_until_stored(self) -> str:
         """Return why the orders so far are not stored; empty once they are."""
         stored = asyncio.Event()
         self.store.when_stored(stored.set)
         try:
-            async with asyncio.timeout(STORE_TIMEOUT_S):
-                await stored.wait()
+            await asyncio.wait_for(stored.wait(), STORE_TIMEOUT_S)
         except TimeoutError:
             return f"this node's disk has not stored it within {STORE_TIMEOUT_S:g} s"
         return self.store.problem
 
     async def _wait_for_turn(self, serial: int) -> None:
+        """Wait until the cache has begun the purge with a serial, and then until it has applied it."""
         with suppress(TimeoutError):
-            async with asyncio.timeout(TURN_TIMEOUT_S):
-                await self.purges.wait_until_taken(serial)
+            await asyncio.wait_for(self.purges.wait_until_taken(serial), TURN_TIMEOUT_S)
         await self._wait_until_applied(serial)
 
     async def _wait_until_applied(self, serial: int) -> None:
         with suppress(TimeoutError):
-            async with asyncio.timeout(APPLY_TIMEOUT_S):
-                await self.purges.wait_until_applied(serial)
+            await asyncio.wait_for(self.purges.wait_until_applied(serial), APPLY_TIMEOUT_S)
 
-    async def _save(self, event: Durable | None) -> str:
+    async def _save_elsewhere(self, event: Durable | None) -> str:
         return await self.save_elsewhere(event) if event and self.save_elsewhere else ""
 
     def _confirm(self, event: Durable) -> None:
@@ -375,10 +374,8 @@ class DurableEvents:
                     handler(event)
                 except Exception:  # gossip must go on
                     self.failures += 1
-                    kind = order_type.kind.name.lower()
-                    log.exception(
-                        "the handler of %s events %s* failed on %s", kind, order_type.prefix, event.key
-                    )
+                    what = f"{order_type.kind.name.lower()} events {order_type.prefix}*"
+                    log.exception("the handler of %s failed on %s", what, event.key)
 
 
 def warn_unreadable(what: str, event: Durable) -> None:

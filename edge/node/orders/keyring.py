@@ -109,12 +109,14 @@ class KeyringManager:
         self.file_error = ""
 
     def _use_file_ring(self, ring: KeyRing) -> None:
+        """Rotate to the keys of a changed file. If that fails, everything stays as it was."""
         before = self._file_ring
         if ring.keys == before.keys:
             return
         added = [key_id(key) for key in ring.keys if key not in before.keys]
         deleted = [key_id(key) for key in before.keys if key not in ring.keys]
-        commands = self._removed, self._primary, self._installed
+        commands_before = self._removed, self._primary, self._installed
+        # The change of the file is later than the commands, so it cancels those that contradict it.
         self._removed = {key: forced for key, forced in self._removed.items() if key not in added}
         self._installed = {number: key for number, key in self._installed.items() if number not in deleted}
         if ring.keys[0] != before.keys[0]:
@@ -124,7 +126,7 @@ class KeyringManager:
             self._rotate()
         except ConfigError:
             self._file_ring = before
-            self._removed, self._primary, self._installed = commands
+            self._removed, self._primary, self._installed = commands_before
             raise
         self.unsaved = ""
 
@@ -140,7 +142,7 @@ class KeyringManager:
                 self._removed[command.key] = command.force
                 self._installed.pop(command.key, None)
                 self._encrypted.pop(command.key, None)
-            case _:
+            case _:  # install
                 self._removed.pop(command.key, None)
                 self._encrypted[command.key] = command
         self._execute_commands()
@@ -176,7 +178,8 @@ class KeyringManager:
         forced = [key for key, is_forced in self._removed.items() if is_forced]
         if self._primary:
             ring = ring.led_by(self._primary.key)
-            forced += [self._primary.key] if self._primary.force else []
+            if self._primary.force:
+                forced.append(self._primary.key)
         keys.rotate_to(ring, time.monotonic(), forced)
 
     def _save(self) -> None:

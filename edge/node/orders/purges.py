@@ -48,19 +48,25 @@ class PurgeRunner:
         self.is_current = False  # the cache holds nothing that was purged before this process started
 
     def start(self, restored: Restored, *, has_objects: bool, expects_others: bool) -> None:
-        """Begin, with what the store has. `has_objects`: the cache has some of an earlier process."""
+        """Give gossip the orders that the store has restored, and begin to take purges.
+
+        Args:
+            restored: what earlier processes have stored.
+            has_objects: whether the cache has objects of an earlier process, which may have been purged since.
+            expects_others: whether this node is set up to join other nodes.
+        """
         node = self.node
         now = time.monotonic()
         had_peers = bool(restored.peers) or restored.is_lost
         node.restore_events(restored.events, now)
-        node.start_purges(
-            restored.purges, now, catch_up=has_objects and (expects_others or had_peers), had_peers=had_peers
-        )
+        must_catch_up = has_objects and (expects_others or had_peers)
+        node.start_purges(restored.purges, now, catch_up=must_catch_up, had_peers=had_peers)
         if has_objects and restored.has_other_caches:
             log.warning(
                 "the cache's folders have changed and may have missed purges; all objects are revalidated"
             )
             self._purges.add_gap(HARD, now)
+        # Purges that are applied already must not be applied again when their copies arrive.
         for entry in restored.purges.entries[-_IDENTS_MAX:]:
             if entry.serial <= self._purges.taken:
                 self._idents.put(ident_of(entry.record), None)
@@ -68,7 +74,7 @@ class PurgeRunner:
     async def catch_up(self) -> None:
         """Wait until this process's cache has applied all purges that the node missed. nginx's follows."""
         await self._until(lambda: self.node.caught_up_at is not None)
-        if not self.node.view().alive[1:]:
+        if len(self.node.view().alive) <= 1:
             self.store.forget_peers()
         serial = self._purges.streams.serial
         self.process()
@@ -84,11 +90,10 @@ class PurgeRunner:
 
     def apply_event(self, event: Durable, then: Callable[[], None]) -> None:
         """Apply a purge that came as a durable event, and call `then` once it would survive a restart."""
-        if (count := self._apply(event, self.node.wall_s(time.monotonic()) - event.created_s)) is not None:
-            log.info(
-                "purged %s (%s): %d objects, requested at %s",
-                *(without_secrets(event.key), event.body, count, event.origin),
-            )
+        age_s = self.node.wall_s(time.monotonic()) - event.created_s
+        if (count := self._purge_once(event, age_s)) is not None:
+            key = without_secrets(event.key)
+            log.info("purged %s (%s): %d objects, requested at %s", key, event.body, count, event.origin)
         self.cache.when_recorded(then)
 
     async def wait_for_room(self, count: int) -> None:
@@ -114,39 +119,41 @@ class PurgeRunner:
             await self._changed.wait()
 
     def _apply_slice(self) -> None:
+        """Apply the next few entries, and set a timer for the rest."""
         self._timer = None
         now = time.monotonic()
-        is_late = any(
-            now - entry.ordered_at > LATE_S for entry in self._purges.streams.after(self._purges.taken, 1)
-        )
-        count_max = HURRIED_SLICE if is_late or not self.is_current else SLICE
-        for entry in self._purges.take(count_max if self.cache.backlog < BACKLOG_MAX else 0):
+        for entry in self._purges.take(self._slice_size(now)):
             self._taken = entry
-            record = entry.record
-            if ids := self.store.revocations.apply(record):
-                log.info(
-                    "ids of tokens or subscribers: %d %s, requested at %s",
-                    ids,
-                    "accepted again" if record.body == "0" else "revoked",
-                    record.origin,
-                )
-            if record.is_gap:
-                count: int | None = self.cache.purge(
-                    revalidate_all(record.body != SOFT), "", now - entry.ordered_at
-                )
-                log.warning("this node may have missed purges, so it revalidates all %d objects", count)
-            elif record.is_purge and (count := self._apply(record, now - entry.ordered_at)) is not None:
-                self._unlogged.append((record, count))
+            self._apply_record(entry.record, now - entry.ordered_at)
         has_more = self._purges.taken < self._purges.streams.serial
         if has_more:
             self._timer = asyncio.get_running_loop().call_later(PAUSE_S, self._apply_slice)
         if not has_more or len(self._unlogged) >= BACKLOG_MAX:
-            self._log()
+            self._log_applied()
         self._changed.set()
         self._confirm_when_done()
 
-    def _apply(self, order: Durable | PurgeRecord, issued_s: float) -> int | None:
-        """Return the number of purged objects; None if nothing was to do."""
+    def _slice_size(self, now: float) -> int:
+        """How many entries to apply in this turn of the event loop; none while the cache is too far behind."""
+        if self.cache.backlog >= BACKLOG_MAX:
+            return 0
+        upcoming = self._purges.streams.after(self._purges.taken, 1)
+        is_late = bool(upcoming) and now - upcoming[0].ordered_at > LATE_S
+        return HURRIED_SLICE if is_late or not self.is_current else SLICE
+
+    def _apply_record(self, record: PurgeRecord, age_s: float) -> None:
+        """Carry out a record of a stream: a revocation, a gap or a purge. Others need nothing here."""
+        if id_count := self.store.revocations.apply(record):
+            change = "accepted again" if record.body == "0" else "revoked"
+            log.info("ids of tokens or subscribers: %d %s, requested at %s", id_count, change, record.origin)
+        if record.is_gap:
+            revalidated = self.cache.purge(revalidate_all(record.body != SOFT), "", age_s)
+            log.warning("this node may have missed purges, so it revalidates all %d objects", revalidated)
+        elif record.is_purge and (count := self._purge_once(record, age_s)) is not None:
+            self._unlogged.append((record, count))
+
+    def _purge_once(self, order: Durable | PurgeRecord, age_s: float) -> int | None:
+        """Return the number of purged objects; None if the purge was applied before, or cannot be read."""
         if (ident := ident_of(order)) in self._idents:
             return None
         self._idents.put(ident, None)
@@ -154,25 +161,26 @@ class PurgeRunner:
         try:
             purge = purge_of(order)
         except ConfigError as error:
+            key = without_secrets(order.key)
             log.warning(
-                "purge %s by %s is ignored; it may need a newer version: %s",
-                *(without_secrets(order.key), order.origin, error),
+                "purge %s by %s is ignored; it may need a newer version: %s", key, order.origin, error
             )
             return None
-        return self.cache.purge(purge, ident, issued_s)
+        return self.cache.purge(purge, ident, age_s)
 
-    def _log(self) -> None:
-        if self._unlogged:
-            record = self._unlogged[0][0]
-            more = len(self._unlogged) - 1
-            log.info(
-                "purged %s (%s)%s: %d objects, requested at %s",
-                *(without_secrets(record.key), record.body, f" and {more} more" if more else ""),
-                *(sum(count for _, count in self._unlogged), record.origin),
-            )
-            self._unlogged = []
+    def _log_applied(self) -> None:
+        """Log one line for all purges since the last call. It names the first of them."""
+        if not self._unlogged:
+            return
+        first, _ = self._unlogged[0]
+        more = len(self._unlogged) - 1
+        what = f"{without_secrets(first.key)} ({first.body})" + (f" and {more} more" if more else "")
+        objects = sum(count for _, count in self._unlogged)
+        log.info("purged %s: %d objects, requested at %s", what, objects, first.origin)
+        self._unlogged = []
 
     def _confirm_when_done(self) -> None:
+        """Acknowledge the entries taken so far, once the cache's journal and then the state file have them."""
         entry = self._taken
         if entry and entry.serial > self._purges.confirmed and not self._is_confirming:
             self._is_confirming = True

@@ -73,65 +73,71 @@ class Revoker:
             EventRejectedError: too many are revoked, or this node cannot take the order now.
         """
         now_s = self.events.wall_s()
-        # A token does not tell its service.
-        options = AkamaiOptions(
-            ignores_data=any(service.signing_ignore_data for service in self.services().services)
-        )
-        subscribers = enumerate(fields.get("subscribers", ()))
-        ends = {
-            ident: math.inf
-            for at, text in subscribers
-            for ident in read_subscriber(text, f"subscribers[{at}]", options)
-        }
-        ends |= (read_token(text, f"tokens[{at}]") for at, text in enumerate(fields.get("tokens", ())))
+        expiries = self._read_ids(fields)
         if fields.get("undo"):
             until_s = 0
         elif "ttl_s" in fields:
             until_s = math.ceil(now_s + fields["ttl_s"])
         else:
-            until_s = math.ceil(min(max(now_s, *ends.values()) + _OUTLASTS_MAX_S, NO_END))
-        added = sum(ident not in self.table for ident in ends) if until_s else 0
-        unknown = sum(ident not in self.table.entries for ident in ends)
-        has_room = len(self.table.entries) + unknown <= 2 * REVOCATIONS_MAX
-        if not has_room or (added and self.table.revoked + added > REVOCATIONS_MAX):
+            last_expiry_s = max(now_s, *expiries.values())
+            until_s = math.ceil(min(last_expiry_s + _OUTLASTS_MAX_S, NO_END))
+        # The table also keeps entries for revocations that were undone, so it has two limits.
+        newly_revoked = sum(ident not in self.table for ident in expiries) if until_s else 0
+        new_entries = sum(ident not in self.table.entries for ident in expiries)
+        revokes_too_many = newly_revoked > 0 and self.table.revoked + newly_revoked > REVOCATIONS_MAX
+        if revokes_too_many or len(self.table.entries) + new_entries > 2 * REVOCATIONS_MAX:
             raise EventRejectedError(
                 f"at most {REVOCATIONS_MAX:,} ids can be revoked; undo those that are no longer needed"
             )
-        orders = [Order(key, str(until_s)) for key in record_keys(list(ends))]
-        return await self.events.append(orders) | {"ids": list(ends), "until": until_s}
+        ids = list(expiries)
+        orders = [Order(key, str(until_s)) for key in record_keys(ids)]
+        return await self.events.append(orders) | {"ids": ids, "until": until_s}
+
+    def _read_ids(self, fields: dict[str, Any]) -> dict[str, float]:
+        """The ids that an order names, each with the time at which its token expires; infinite if that is unknown."""
+        # A token does not tell its service, so the option counts if any service has it.
+        ignores_data = any(service.signing_ignore_data for service in self.services().services)
+        options = AkamaiOptions(ignores_data=ignores_data)
+        expiries: dict[str, float] = {}
+        for index, text in enumerate(fields.get("subscribers", ())):
+            expiries |= dict.fromkeys(read_subscriber(text, f"subscribers[{index}]", options), math.inf)
+        for index, text in enumerate(fields.get("tokens", ())):
+            ident, expires_s = read_token(text, f"tokens[{index}]")
+            expiries[ident] = expires_s
+        return expiries
 
     def status(self, ident: str = "") -> dict[str, Any]:
         """The latest revocations, or that of one id."""
         entries = self.table.entries
-        current = (revoked_id for revoked_id in ((ident,) if ident else entries) if revoked_id in self.table)
+        wanted = (ident,) if ident else entries
+        current = (revoked_id for revoked_id in wanted if revoked_id in self.table)
         latest = heapq.nlargest(LISTED_MAX, current, key=lambda revoked_id: entries[revoked_id].rank)
-        return {
-            "self": self.events.node_name,
-            "count": self.table.revoked,
-            "revocations": [
-                {"id": revoked_id, "until": entries[revoked_id].until_s} for revoked_id in latest
-            ],
-        }
+        listed = [{"id": revoked_id, "until": entries[revoked_id].until_s} for revoked_id in latest]
+        return {"self": self.events.node_name, "count": self.table.revoked, "revocations": listed}
 
     async def run(self) -> None:
-        """Work until cancelled."""
+        """End revocations in time, and merge the tables of other members, until cancelled.
+
+        Usually it asks one member every `CHECK_EVERY_S`, each in turn. After a gap in the purge streams, orders may be
+        missing. Then it asks several members at once, and tries again until one answers.
+        """
         backoff = Backoff(_RETRY_S, CHECK_EVERY_S)
         turn = 0
         while True:
             self.table.expire(self.events.wall_s())
             with suppress(TimeoutError):
-                async with asyncio.timeout(CHECK_EVERY_S):
-                    await self._has_gap.wait()
+                await asyncio.wait_for(self._has_gap.wait(), CHECK_EVERY_S)
             members = self.queries.others()
             has_gap = self._has_gap.is_set()
-            turn = turn + 1
             self._has_gap.clear()
-            asked = members[:_ASKED_AT_ONCE] if has_gap else members[turn % max(1, len(members)) :][:1]
-            if await self.fetch(asked) or not has_gap:
+            turn += 1
+            in_turn = [members[turn % len(members)]] if members else []
+            has_answer = await self.fetch(members[:_ASKED_AT_ONCE] if has_gap else in_turn)
+            if has_gap and not has_answer:
+                self._has_gap.set()
+                await asyncio.sleep(backoff.pause_s() if members else _RETRY_S)
+            else:
                 backoff.reset()
-                continue
-            self._has_gap.set()
-            await asyncio.sleep(backoff.pause_s() if members else _RETRY_S)
 
     async def _table_for(self, digest: str) -> Table:
         """The answer to a member whose table has this digest."""

@@ -129,20 +129,20 @@ class Schedule:
         is_cancelled = fields.get("cancel", False)
         announcement = create_announcement(path, zone, None if is_cancelled else int(1000 * at))
         self._check_zone(zone)
-        zones = {known.only_zone for known in self._announced() if path in known.paths}
-        if is_cancelled and zones and zone not in zones:
-            where = f"zone {min(zones)}" if min(zones) else "all zones"
+        announced_zones = {known.only_zone for known in self._announced() if path in known.paths}
+        if is_cancelled and announced_zones and zone not in announced_zones:
+            other_zone = min(announced_zones)
+            where = f"zone {other_zone}" if other_zone else "all zones"
             raise ConfigError("zone", f"{path} is announced for {where}", "cancel it for the same")
-        event = self._events.create(ANNOUNCEMENTS, announcement, int(max(0, at - now)) + DELAY_MAX_S)
+        ttl_s = int(max(0, at - now)) + DELAY_MAX_S
+        event = self._events.create(ANNOUNCEMENTS, announcement, ttl_s)
         return event | {"path": path, "zone": zone, "at": None if is_cancelled else at}
 
     def has_room_for(self, event: ScheduledEvent) -> bool:
         """Whether one more entry of its kind fits into the timetable."""
-        return (
-            len(self._announced()) < ANNOUNCED_MAX
-            if event.is_announcement
-            else len(self.events) < SCHEDULED_MAX
-        )
+        if event.is_announcement:
+            return len(self._announced()) < ANNOUNCED_MAX
+        return len(self.events) < SCHEDULED_MAX
 
     def wall_ms(self) -> int:
         """The cluster's clock, milliseconds since 1970."""
@@ -188,12 +188,8 @@ class Schedule:
     def paths(self) -> set[str]:
         """All paths that this node may have to fetch."""
         zones = ("", self._zone())
-        return {
-            path
-            for entry in self._entries.values()
-            if entry.event.only_zone in zones
-            for path in entry.event.paths
-        }
+        events = (entry.event for entry in self._entries.values() if entry.event.only_zone in zones)
+        return {path for event in events for path in event.paths}
 
     def due(self) -> list[str]:
         """Paths that this node should fetch now. Each is returned once in each prefetch round."""
@@ -201,10 +197,10 @@ class Schedule:
         paths = dict[str, None]()
         for entry in self._entries.values():
             event = entry.event
-            number = event.prefetch_round(wall_ms, self.config.prewarm_lead_s)
-            if event.phase(wall_ms, 0) is Phase.OVER or number <= entry.prefetch_round:
+            due_round = event.prefetch_round(wall_ms, self.config.prewarm_lead_s)
+            if event.phase(wall_ms, 0) is Phase.OVER or due_round <= entry.prefetch_round:
                 continue
-            entry.prefetch_round = number
+            entry.prefetch_round = due_round
             if not event_capacity.expects_viewers(event, self.capacity(), self._zone()):
                 continue
             paths |= dict.fromkeys(event.paths)
@@ -253,7 +249,8 @@ class Schedule:
                 entry.phase = phase
                 self._report_phase(event, phase, wall_ms)
             start_ms = event.at_ms or 0
-            for at_ms in (start_ms - int(1000 * self.lead_s), start_ms, event.ends_ms):
+            phase_changes_ms = (start_ms - int(1000 * self.lead_s), start_ms, event.ends_ms)
+            for at_ms in phase_changes_ms:
                 if at_ms > wall_ms:
                     pause_s = min(pause_s, (at_ms - wall_ms) / 1000)
         self._entries = {
@@ -282,7 +279,8 @@ class Schedule:
             return
         entry = self._entries.get(event.name)
         if event.at_ms is None:
-            if self._entries.pop(event.name, None) and not event.is_announcement:
+            self._entries.pop(event.name, None)
+            if entry and not event.is_announcement:
                 self._report(f"{event.name} was withdrawn by {event.accepted_by}")
         elif entry and (entry.event.at_ms, entry.event.paths) == (event.at_ms, event.paths):
             entry.event = event

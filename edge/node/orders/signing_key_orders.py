@@ -48,17 +48,19 @@ def apply_orders(path: Path, orders: Sequence[Durable]) -> tuple[str, list[Durab
     """
     from edge.public.signing.key_edits import LastKeyError, with_key  # noqa: PLC0415  (see `edge.node.build`)
 
-    record = path.with_name(f".{path.name}.applied")
-    in_turn = sorted(orders, key=lambda order: (not order.body, order.rank))
-    by_name = {f"{order.at}/{order.key}".encode(): order for order in in_turn}
+    applied_file = path.with_name(f".{path.name}.applied")
+    additions_first = sorted(orders, key=lambda order: (not order.body, order.rank))
+    by_name = {f"{order.at}/{order.key}".encode(): order for order in additions_first}
     problem = ""
     refused = []
     try:
-        recorded = set(record.read_bytes().splitlines()) if record.exists() else set()
+        applied_before = set(applied_file.read_bytes().splitlines()) if applied_file.exists() else set()
         applied = set[bytes]()
-        before = content = path.read_bytes()
-        for name in (name for name in by_name if name not in recorded):
-            order = by_name[name]
+        old_content = path.read_bytes()
+        content = old_content
+        for name, order in by_name.items():
+            if name in applied_before:
+                continue
             try:
                 content = with_key(content, str(path), key_id_of(order), order.body)
                 applied.add(name)
@@ -66,12 +68,13 @@ def apply_orders(path: Path, orders: Sequence[Durable]) -> tuple[str, list[Durab
                 problem = str(error)
                 if isinstance(error, LastKeyError):
                     refused.append(order)
-        if reason := why_read_only(path):
-            return problem if content == before else reason, refused
-        if content != before:
+        has_changed = content != old_content
+        if read_only_reason := why_read_only(path):  # that is a problem only if the file would have to change
+            return (read_only_reason if has_changed else problem), refused
+        if has_changed:
             rewrite_file(path, content)
         if applied:
-            replace_file(record, b"\n".join(sorted(applied | recorded)[-_RECORDED_MAX:]))
+            replace_file(applied_file, b"\n".join(sorted(applied | applied_before)[-_RECORDED_MAX:]))
     except OSError as error:
         return f"{path} cannot be changed: {error.strerror}", refused
     return problem, refused

@@ -3,7 +3,7 @@
 import asyncio
 import time
 from collections import Counter, defaultdict
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass
 from pathlib import Path
@@ -99,11 +99,12 @@ class SigningKeys:
             self._note_secrets()
             with suppress(TimeoutError):
                 await asyncio.wait_for(self._has_orders.wait(), CHECK_EVERY_S)
-            if self._problem:
+            if self._problem:  # try again
                 self._has_orders.set()
             await self._apply_new_orders()
             before, held = held, self._held()
-            services = {key.service for key in held}  # one that needs no tokens any more refuses nobody
+            # A service that needs no tokens any more has lost its keys too, but refuses nobody.
+            services = {key.service for key in held}
             if removed := [key for key in before - held if key.service in services]:
                 await self._warn_if_used(removed)
 
@@ -125,32 +126,34 @@ class SigningKeys:
         }
 
     def _note_secrets(self) -> None:
-        """Of a sealed token, only the secret is known. Its sessions still count after that secret has ended."""
+        """Remember from which key each secret is derived. A sealed token names only its secret, which may end first."""
         if (guard := self.guard) and guard.seals.secrets is not self._secrets:
             self._secrets = guard.seals.secrets
             for secret in guard.seals.secrets.values():
                 self._fingerprints.put(secret.ident, secret.fingerprint)
 
     async def _count_sessions(self) -> tuple[Counter[str], str]:
-        """`NodeKeys.sessions` and `NodeKeys.doubt`."""
+        """The sessions of all processes by fingerprint of their key; and why there may be more, or else ""."""
         front = self.front
         in_front = await front.key_sessions() if front else []
         now = time.monotonic()
         self._note_secrets()
         sessions = Counter[str]()
-        for halves in (self.tokens.sessions(now), *(in_front or ())):
-            most = Counter[str]()
-            for half in halves:
-                by_key = Counter[str]()
-                for reference, count in half.items():
-                    by_key[self._fingerprints.get(reference, reference)] += count
-                most |= by_key
-            sessions += most
+        for older, newer in (self.tokens.sessions(now), *(in_front or ())):
+            # Each process counts in two halves of a time window. A session may be in both, so the larger one counts.
+            sessions += self._by_fingerprint(older) | self._by_fingerprint(newer)
         if in_front is None:
             return sessions, "a worker process gives no answer"
         if now < self._started_at + WINDOW_S / 2:
             return sessions, f"it has run for less than {WINDOW_S / 2:g} s"
         return sessions, ""
+
+    def _by_fingerprint(self, sessions: Mapping[str, int]) -> Counter[str]:
+        """Add up counts whose keys are fingerprints, or ids of the secrets that are derived from those keys."""
+        counts = Counter[str]()
+        for reference, count in sessions.items():
+            counts[self._fingerprints.get(reference, reference)] += count
+        return counts
 
     async def _apply_new_orders(self) -> None:
         async with self._applying:
@@ -165,16 +168,21 @@ class SigningKeys:
         ]
 
     async def _wait_for_earlier_removals(self) -> None:
-        """Once all members have acknowledged a removal, this node has all earlier ones, and keeps the same key."""
+        """Wait a moment until all members have acknowledged each removal of a key.
+
+        This node then has all earlier removals, too. So if they would leave no key, all nodes refuse the same one.
+        """
 
         def is_settled(order: Durable) -> bool:
-            return bool(order.body) or len(self.gossip.reached(order)) >= len(self.gossip.audience())
+            is_addition = bool(order.body)
+            return is_addition or len(self.gossip.reached(order)) >= len(self.gossip.audience())
 
         deadline = time.monotonic() + _ACKS_S
         while time.monotonic() < deadline and not all(map(is_settled, self._orders())):  # noqa: ASYNC110  (no event says it)
             await asyncio.sleep(_ACKS_POLL_S)
 
     async def _apply_orders(self) -> None:
+        """Write the orders into their keys files, read these again, and warn if an order has failed."""
         verifiers = self._verifiers()
         by_file = defaultdict[Path, list[Durable]](list)
         for order in self._orders():
@@ -184,11 +192,11 @@ class SigningKeys:
         assert self.guard
         await asyncio.to_thread(self.guard.verifiers.files.reload_changed)
         for removal in (order for _, refused in results for order in refused):
-            # It would strike when the next key is added. Other nodes may just lack an addition, so they keep it.
+            # A refused removal would take effect when the next key is added, so the node that accepted it withdraws
+            # it. Other nodes may have refused it only because they still lack an addition.
             if removal.origin == self.gossip.member.name and removal in self._orders():
-                self.events.create(
-                    SIGNING_KEYS, key_order(service_of(removal), key_id_of(removal), WITHDRAWN)
-                )
+                withdrawal = key_order(service_of(removal), key_id_of(removal), WITHDRAWN)
+                self.events.create(SIGNING_KEYS, withdrawal)
         problem = "; ".join(problem for problem, _ in results if problem)
         if not problem and self.front:
             self.front.end_leases()  # workers get the keys at once

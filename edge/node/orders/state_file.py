@@ -126,6 +126,7 @@ class StateFile(SqliteFile):
 
 
 def _read(db: sqlite3.Connection) -> Contents | None:
+    """Check and read all tables; None if nothing was ever written. Raises `DamagedStateError`."""
     if db.execute("PRAGMA quick_check(1)").fetchone()[0] != "ok":
         raise DamagedStateError("its pages do not fit together")
     if (row := db.execute("SELECT json, crc FROM node").fetchone()) is None:
@@ -133,11 +134,11 @@ def _read(db: sqlite3.Connection) -> Contents | None:
     events = [_decode(event_row, Durable) for event_row in db.execute("SELECT json, crc FROM events")]
     purges = list[Row]()
     last = 0
-    for serial, *value in db.execute("SELECT last, json, crc FROM purges ORDER BY last"):
-        rows = _decode(tuple(value), list[Row])
-        if purges and serial != last + len(rows):
+    for serial, data, crc in db.execute("SELECT last, json, crc FROM purges ORDER BY last"):
+        batch = _decode((data, crc), list[Row])
+        if purges and serial != last + len(batch):
             raise DamagedStateError(f"purges before number {serial} are missing")
-        purges += rows
+        purges += batch
         last = serial
     has_revocations = db.execute("SELECT 1 FROM sqlite_master WHERE name = 'revocations'").fetchone()
     stored = db.execute("SELECT json, crc FROM revocations") if has_revocations else ()

@@ -36,7 +36,8 @@ NGINX_SETTLE_S = 35.0
 _PEERS_MAX = 8
 _JOBS_MAX = 4
 _HOUR_S = 3600
-_OUTDATED_MIN = 1024  # revocations in the file, from which on all are written anew if they are the majority
+# All revocations are written anew once the file has so many more outdated ones than current ones.
+_OUTDATED_MIN = 1024
 _WAITING_MAX = 16_384  # callbacks; more than the largest event log needs
 
 Callback = Callable[[], None]
@@ -53,6 +54,13 @@ class Restored(NamedTuple):
 
 
 NOTHING = Restored([], SavedPurges([], [], 0), [])
+
+
+class _Version(NamedTuple):
+    """Identifies the orders that a node has at one moment."""
+
+    tables: object  # the versions of events and revocations; None: not known
+    purge_serial: int
 
 
 @dataclass(eq=False, repr=False)
@@ -79,8 +87,7 @@ class OrderStore:
         self.has_joined = False
         self._shift_s = -time.monotonic()  # the file's time minus the monotonic one
         self._events: dict[tuple[EventKind, str], Durable] = {}  # in the file
-        # Versions of events and revocations, and the serial of the purges.
-        self._written: tuple[object, int] = (None, 0)
+        self._written = _Version(None, 0)
         self._written_summary: tuple[int, list[Address], int] | None = None
         self._replaces_all = True
         self._callbacks: list[Callback] = []
@@ -146,8 +153,7 @@ class OrderStore:
         while self._file:
             await self._write(self._file, self._settle_s)
             with suppress(TimeoutError):
-                async with asyncio.timeout(RETRY_S if self.problem else UPDATE_EVERY_S):
-                    await self._changed.wait()
+                await asyncio.wait_for(self._changed.wait(), RETRY_S if self.problem else UPDATE_EVERY_S)
             self._changed.clear()
 
     async def close(self) -> None:
@@ -161,17 +167,19 @@ class OrderStore:
         self._thread.close()
 
     @property
-    def _version(self) -> tuple[object, int]:
-        return (self.node.events_version, self.revocations.version), self.node.purges.streams.serial
+    def _version(self) -> _Version:
+        return _Version((self.node.events_version, self.revocations.version), self.node.purges.streams.serial)
 
     def _restore(self, contents: Contents) -> Restored:
+        """Take over the file's contents, with its times converted to this process's monotonic clock."""
         summary = contents.summary
         first = contents.last + 1 - len(contents.purges)
-        shift_s = self._shift_s = summary.now - time.monotonic()  # the time without a process does not count
+        self._shift_s = summary.now - time.monotonic()  # the time without a process does not count
         entries = [
-            Entry(serial, record, at - shift_s) for serial, (record, at) in enumerate(contents.purges, first)
+            Entry(serial, record, at - self._shift_s)
+            for serial, (record, at) in enumerate(contents.purges, first)
         ]
-        trimmed_at = -math.inf if summary.trimmed_at is None else summary.trimmed_at - shift_s
+        trimmed_at = -math.inf if summary.trimmed_at is None else summary.trimmed_at - self._shift_s
         self._events = {(event.kind, event.key): event for event in contents.events}
         self._applied = summary.applied
         self._peers = summary.peers
@@ -179,7 +187,7 @@ class OrderStore:
             self.contact_s = summary.contact_s
         elif summary.peers:
             self._note_contact()
-        self._written = (None, contents.last)
+        self._written = _Version(None, contents.last)
         self._replaces_all = bool(self.problem)
         for row in contents.revocations:
             self._written_ids += len(row)
@@ -187,10 +195,11 @@ class OrderStore:
                 self.revocations.merge(ident, order)
         self._changed_ids.clear()
         purges = SavedPurges(summary.heads, entries, summary.applied, trimmed_at)
-        is_other = not set(self._caches) <= set(summary.caches)
-        return Restored(contents.events, purges, summary.peers, has_other_caches=is_other)
+        has_other_caches = not set(self._caches).issubset(summary.caches)
+        return Restored(contents.events, purges, summary.peers, has_other_caches=has_other_caches)
 
     async def _write(self, file: StateFile, settle_s: float) -> None:
+        """Write what has changed. Then call those who wait for it, also if it has failed."""
         self._update_summary(settle_s)
         version = self._version
         summary = (self._applied, self._peers, self.contact_s)
@@ -211,22 +220,24 @@ class OrderStore:
             await self._set_aside(file, f"is damaged ({error})")
         except (UnusableStateError, ConfigError) as error:
             self._on_failure(file, error)
-        if self.problem:
-            callbacks = callbacks + self._callbacks
+        if self.problem:  # those who came during the write need not wait for the next attempt
+            callbacks += self._callbacks
             self._callbacks = []
         for callback in callbacks:
             callback()
 
     def _update_summary(self, settle_s: float) -> None:
+        """Update the peers and the last applied purge. A purge counts as applied `settle_s` after it was confirmed."""
         now = time.monotonic()
         confirmed = self._confirmed
         if not confirmed or now - confirmed[-1][0] >= UPDATE_EVERY_S or not settle_s:
             confirmed.append((now, self.node.purges.confirmed))
         while confirmed and confirmed[0][0] <= now - settle_s:
-            self._applied = confirmed.popleft()[1]
+            _, self._applied = confirmed.popleft()
         view = self.node.view()
         others = [node.member.address for node in view.alive if node.name != view.self_name]
-        self._peers = others[:_PEERS_MAX] or self._peers
+        if others:
+            self._peers = others[:_PEERS_MAX]
         if others and self.has_joined:
             self._note_contact()
 
@@ -234,20 +245,21 @@ class OrderStore:
         self.contact_s = int(self.node.wall_s(time.monotonic())) // _HOUR_S * _HOUR_S
 
     def _changes(self) -> Changes:
+        """The next transaction. From now on, its events and revocations count as being in the file."""
         streams = self.node.purges.streams
         shift_s = self._shift_s
-        # A row must follow the one before it, so a write that was too slow for that begins anew.
-        replaces_all = self._replaces_all or self._written[1] + 1 < streams.oldest
+        # The purges in the file must have no gap. If the next one is no longer kept, everything is written anew.
+        replaces_all = self._replaces_all or self._written.purge_serial + 1 < streams.oldest
         before = {} if replaces_all else self._events
         added: list[Durable] = []
         removed: list[tuple[EventKind, str]] = []
-        if replaces_all or self._written[0] != self._version[0]:
+        if replaces_all or self._written.tables != self._version.tables:
             self._events = {
                 (event.kind, event.key): event for event in self.node.saved_events() if is_stored(event)
             }
             added = [event for key, event in self._events.items() if before.get(key) != event]
             removed = [key for key in before if key not in self._events]
-        entries = streams.after(0 if replaces_all else self._written[1], len(streams))
+        entries = streams.after(0 if replaces_all else self._written.purge_serial, len(streams))
         summary = Summary(
             cluster=self._cluster,
             caches=self._caches,
@@ -261,27 +273,26 @@ class OrderStore:
         rows = [(entry.record, entry.ordered_at + shift_s) for entry in entries]
         table = self.revocations.entries
         replaces_ids = replaces_all or self._written_ids > 2 * len(table) + _OUTDATED_MIN
-        changed = (
-            dict(table)
-            if replaces_ids
-            else {ident: table[ident] for ident in self._changed_ids if ident in table}
-        )
-        self._written_ids = len(changed) + (0 if replaces_ids else self._written_ids)
+        if replaces_ids:
+            changed = dict(table)
+            self._written_ids = len(changed)
+        else:
+            changed = {ident: table[ident] for ident in self._changed_ids if ident in table}
+            self._written_ids += len(changed)
         self._changed_ids.clear()
         contents = Contents(summary, added, rows, streams.serial, [changed] if changed else [])
         return Changes(contents, removed, streams.oldest, replaces_all, replaces_ids)
 
     async def _set_aside(self, file: StateFile, reason: str) -> None:
+        """Rename a file that cannot be used, so that the next write creates a new one, and tell the operator."""
         self.errors += 1
         try:
             unused = await self._thread.run(file.set_aside)
         except UnusableStateError as error:
             self._on_failure(file, error)
         else:
-            self._report(
-                UrgentEvent,
-                f"{file.path} {reason}; it is now {unused.name}, and other nodes supply the orders",
-            )
+            text = f"{file.path} {reason}; it is now {unused.name}, and other nodes supply the orders"
+            self._report(UrgentEvent, text)
 
     def _on_failure(self, file: StateFile, error: Exception) -> None:
         self.errors += 1

@@ -56,8 +56,7 @@ class EventLog:
 
     Args:
         events_max: maximum number of events. A full log evicts the least important event, in an order that is the
-        same on all
-            nodes, so that full logs converge. Purges and overrides are never evicted.
+            same on all nodes, so that full logs converge. Purges and overrides are never evicted.
         buckets: number of digests that nodes compare.
     """
 
@@ -98,7 +97,8 @@ class EventLog:
         entry = LogEntry(event, digest_of(event))
         self._entries[key] = entry
         self._by_digest[entry.digest] = key
-        self._events_by_bucket[self._toggle(entry)][entry.digest] = event
+        bucket = self._toggle_digest(entry)
+        self._events_by_bucket[bucket][entry.digest] = event
         return True
 
     def expire(self, wall_ms: int) -> list[Durable]:
@@ -150,9 +150,10 @@ class EventLog:
         entry = self._entries.pop(key)
         del self._by_digest[entry.digest]
         self._removed.append(entry)
-        del self._events_by_bucket[self._toggle(entry)][entry.digest]
+        bucket = self._toggle_digest(entry)
+        del self._events_by_bucket[bucket][entry.digest]
 
-    def _toggle(self, entry: LogEntry) -> int:
+    def _toggle_digest(self, entry: LogEntry) -> int:
         """Add an event to the digests, or remove it from them. Return its bucket."""
         index = bucket_of(entry.event, self._buckets)
         self.digest ^= entry.digest

@@ -74,10 +74,9 @@ class PurgeStreams:
             self._set_head(head)
         for entry in saved.entries[:-1]:
             self._keep(entry)
-        if saved.entries:
-            self._keep(
-                Entry(self.serial, saved.entries[-1].record, saved.entries[-1].ordered_at, self.digest)
-            )
+        if saved.entries:  # digests are not stored, and the heads give only that of the last entry
+            last = saved.entries[-1]
+            self._keep(Entry(self.serial, last.record, last.ordered_at, self.digest))
         self._history.put(self.digest, self.serial)
 
     def last(self, stream: int) -> int:
@@ -152,6 +151,7 @@ class PurgeStreams:
         return len(self._by_serial)
 
     def _keep(self, entry: Entry) -> None:
+        """Index an entry by its serial, and by its stream and number."""
         record = entry.record
         self._by_serial[entry.serial] = entry
         self._size_bytes += len(record.key) + len(record.body)
@@ -162,16 +162,17 @@ class PurgeStreams:
             self._by_number.setdefault(record.stream, {})[record.number] = entry
 
     def _set_head(self, head: Head) -> None:
-        """If the table is full, a new stream replaces the one that has been unchanged for longest."""
-        before = self._heads.get(head.stream)
-        if before is None and len(self._heads) >= STREAMS_MAX:
-            before = min(self._heads.values(), key=lambda candidate: (candidate.rank, candidate.stream))
-            del self._heads[before.stream]
-            self._by_number.pop(before.stream, None)
+        """Note the head of a stream. In a full table, a new stream replaces the one that was unchanged for longest."""
+        replaced = self._heads.get(head.stream)
+        if replaced is None and len(self._heads) >= STREAMS_MAX:
+            replaced = min(self._heads.values(), key=lambda candidate: (candidate.rank, candidate.stream))
+            del self._heads[replaced.stream]
+            self._by_number.pop(replaced.stream, None)
+        if replaced:
+            self.digest ^= self._digests.pop(replaced.stream)
         self._heads[head.stream] = head
-        digest = _digest_of(head)
-        self.digest ^= digest ^ (self._digests.pop(before.stream) if before else 0)
-        self._digests[head.stream] = digest
+        self._digests[head.stream] = _digest_of(head)
+        self.digest ^= self._digests[head.stream]
         self.rank = max(self.rank, head.rank)
 
 

@@ -114,7 +114,8 @@ class Revocations:
         if ids := ids_in(record):
             until_s = int(record.body)
             ordered_s = (record.at >> TICK_BITS) // 1000
-            order = Revocation(record.rank, until_s, until_s or ordered_s + UNDO_KEPT_S)
+            is_undo = until_s == 0
+            order = Revocation(record.rank, until_s, keep_s=ordered_s + UNDO_KEPT_S if is_undo else until_s)
             for ident in ids:
                 self.merge(ident, order)
         return len(ids)
@@ -124,20 +125,22 @@ class Revocations:
         for number, (ident, order) in enumerate(table.items(), 1):
             if order.keep_s > now_s:
                 self.merge(ident, order)
-            if not number % _MERGED_AT_ONCE:
+            if number % _MERGED_AT_ONCE == 0:
                 yield
 
     def merge(self, ident: str, order: Revocation) -> None:
         """Add an order, unless a later one is known."""
         if (known := self.entries.get(ident)) is not None:
-            if (order := _combine(known, order)) == known:
+            order = _combine(known, order)
+            if order == known:
                 return
             self._remove(ident)
         elif len(self.entries) >= 2 * REVOCATIONS_MAX:
             self.dropped += 1
             return
         self.entries[ident] = order
-        self.revoked += order.until_s > self._now_s
+        if order.until_s > self._now_s:
+            self.revoked += 1
         self.digest ^= _digest_of(ident, order)
         self._due_s = min(self._due_s, self._next_end_s(order))
         self._on_change(ident)
@@ -148,6 +151,7 @@ class Revocations:
             self._now_s = now_s
             return
         before_s, self._now_s = self._now_s, now_s
+        # An entry changes if it need no longer be kept, or if the clock has passed its end, in either direction.
         changed = [
             ident
             for ident, revocation in self.entries.items()
@@ -165,7 +169,8 @@ class Revocations:
 
     def _remove(self, ident: str) -> None:
         order = self.entries.pop(ident)
-        self.revoked -= order.until_s > self._now_s
+        if order.until_s > self._now_s:
+            self.revoked -= 1
         self.digest ^= _digest_of(ident, order)
 
     def _on_change(self, ident: str) -> None:
