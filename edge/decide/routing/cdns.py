@@ -62,7 +62,11 @@ class Membership(NamedTuple):
 
 
 def viewers_max(cdn: Cdn, node: Membership) -> float:
-    """How many viewers a node may have at a CDN at a time."""
+    """How many viewers a node may have at a CDN at a time.
+
+    It is the node's equal part of those who fit into `max_mbps`. After the node has joined, that part grows evenly
+    from 0 within `session_s`.
+    """
     if not cdn.max_mbps:
         return math.inf
     return cdn.max_mbps * 1000 / cdn.viewer_kbps / node.members * min(1.0, node.joined_s / cdn.session_s)
@@ -95,8 +99,11 @@ class CdnState:
     def on_check(self, *, healthy: bool) -> None:
         """Note the result of a health check."""
         self.checks += 1
-        self.checks_failed += not healthy
-        self.failed_in_row = 0 if healthy else self.failed_in_row + 1
+        if healthy:
+            self.failed_in_row = 0
+        else:
+            self.checks_failed += 1
+            self.failed_in_row += 1
 
     def viewers(self, now: float) -> int:
         """Viewers redirected to the CDN by this node in the last `session_s`; 0 without a bound."""
@@ -152,9 +159,11 @@ class CdnSelector:
         else:
             candidates = [state for role in _ROLES[need] for state in fitting if state.cdn.role == role]
         for state in candidates:
-            if state.healthy and not query.may_use(state.cdn):
+            if not state.healthy:
+                continue
+            if not query.may_use(state.cdn):
                 state.denied += 1
-            elif state.healthy and state.add(query.viewer, node, now):
+            elif state.add(query.viewer, node, now):
                 state.sent[need] += 1
                 return state.cdn
         return None
@@ -162,7 +171,8 @@ class CdnSelector:
     def fallbacks(self, shard: str, viewers: int, node: Membership, now: float) -> tuple[Cdn, ...]:
         """The CDNs that steered players may use when their nodes fail.
 
-        A CDN is named for so many shards that, of all `viewers`, those in them would stay within its bound.
+        A CDN with room for a tenth of all `viewers` is named to a tenth of the shards, which a hash selects. So it
+        stays within its bound even if all nodes fail.
         """
         return tuple(
             state.cdn
@@ -182,6 +192,7 @@ class CdnSelector:
 def _with_share(states: Iterable[CdnState], viewer: str) -> list[CdnState]:
     """The CDN whose fixed share of the viewers includes this one, if there is one. All nodes give the same answer."""
     shared = [state for state in states if state.cdn.role == "share"]
+    # The hash puts the viewer on a scale from 0 to 100, on which the shares of the CDNs follow each other.
     position = 100 * hash_fraction(f"cdn {viewer}") if shared else 0.0
     for state in shared:
         position -= state.cdn.percent

@@ -13,6 +13,7 @@ Target = list[str] | Place
 
 def host_names(view: ClusterView, apex: str) -> dict[str, Target]:
     """The targets by full name. If a zone and a node have the same name, it is the zone's."""
+    # The fittest nodes come last, so they win if several nodes have the same name.
     targets: dict[str, Target] = {
         name: list(node.member.node_ips)
         for node in sorted(view.nodes, key=fitness, reverse=True)
@@ -26,7 +27,8 @@ def host_names(view: ClusterView, apex: str) -> dict[str, Target]:
     for name, nodes in by_name.items():
         best = min(map(fitness, nodes))
         serving = [node for node in nodes if node.takes_viewers and fitness(node) == best]
-        targets[name] = list(zone_addresses(serving)) or Place(nodes[0].member.zone)
+        addresses = zone_addresses(serving)
+        targets[name] = list(addresses) if addresses else Place(nodes[0].member.zone)
     return targets
 
 

@@ -101,20 +101,23 @@ class Reroute(Struct, frozen=True, array_like=True):
         return target.source if target and not target.cdn else zone
 
     def shard_for(self, shard: Shard, address: str | None) -> Shard:
-        """The shard of a new viewer with an address, or else of a running session.
+        """The shard that a viewer of this place gets in place of `shard`. `address` is None for a running session.
 
-        One who begins at a target gets a shard of the bad zone, and so returns with the others.
+        A viewer who begins at a target gets a shard of the bad zone, and so returns with the others. The number of
+        a shard gives its group (see `target_of`).
         """
         target = self.target_at(shard.zone)
         if address is None:
             return Shard(self.bad_zone, shard.number) if target else shard
         group = self.group_of(address)
         if target and target.groups:
-            group = group if group in target.groups else target.groups[group % len(target.groups)]
+            if group not in target.groups:  # it needs a group that stays at the target where it has begun
+                group = target.groups[group % len(target.groups)]
         elif shard.zone != self.bad_zone or not self.used:
             return shard
-        # The next lower number in that group, since there may be more shards than groups.
-        return Shard(self.bad_zone, max(group, shard.number - (shard.number - group) % self.groups))
+        # There may be more shards than groups. It gets the next lower number in its group, or else the first one.
+        next_lower = shard.number - (shard.number - group) % self.groups
+        return Shard(self.bad_zone, max(group, next_lower))
 
     def describe(self) -> str:
         """One sentence for operators, with the place, the cause, the targets and their results."""
@@ -133,6 +136,7 @@ class Reroute(Struct, frozen=True, array_like=True):
         return "; ".join(parts)
 
     def _describe_target(self, target: Target) -> str:
+        """The result of a target in words; empty if it is unused and has not failed."""
         figures = f"{target.kbps} against {target.bad_kbps} kbit/s" if target.kbps else "too few went there"
         if target.has_helped is False:
             return f"{target.name} did not help ({figures})"

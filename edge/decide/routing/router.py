@@ -35,9 +35,9 @@ class RoomSearch(NamedTuple):
 
         Members lost in a network partition are not alive, so viewers stay on this side of it.
         """
-        left_out = (
-            set() if self.with_this_node else {view.self_name, *(node.name for node in sharing_address(view))}
-        )
+        left_out = set[str]()
+        if not self.with_this_node:
+            left_out = {view.self_name, *(node.name for node in sharing_address(view))}
         nodes = (
             self.offer.applied_to(node)
             for node in view.nodes
@@ -59,8 +59,10 @@ class PendingViewers:
         sent = self._sent.get(node)
         if sent is None:
             self._sent[node] = deque([(step, viewers)])
-        elif sent[-1][0] == step:
-            sent[-1] = (step, sent[-1][1] + viewers)
+            return
+        last_step, last_viewers = sent[-1]
+        if last_step == step:
+            sent[-1] = (step, last_viewers + viewers)
         else:
             sent.append((step, viewers))
             while sent[0][0] < step - EXPIRES_S / STEP_S:
@@ -68,16 +70,16 @@ class PendingViewers:
 
     def counts(self, view: ClusterView, now: float) -> dict[str, int]:
         """Viewers by node who were probably sent there after its last reported load was measured."""
-        counts: dict[str, int] = {}
         if not self._sent:
-            return counts
+            return {}
+        counts: dict[str, int] = {}
         reported_at = {
             node.name: node.load.at for node in view.nodes if node.name in self._sent and node.load
         }
         for name in list(self._sent):
-            since = max(now - EXPIRES_S, reported_at.get(name, 0.0) - REPORT_DELAY_S) / STEP_S
+            since_step = max(now - EXPIRES_S, reported_at.get(name, 0.0) - REPORT_DELAY_S) / STEP_S
             sent = self._sent[name]
-            while sent and sent[0][0] + 1 <= since:
+            while sent and sent[0][0] + 1 <= since_step:  # the oldest step has ended before that
                 sent.popleft()
             if sent:
                 counts[name] = sum(count for _, count in sent)
@@ -119,7 +121,8 @@ class Router:
         pending = self._pending.counts(view, now)
         if table is None or view is not table.view or table.policy is not self.policy:
             self.tables_built += 1
-            table = self._table = RoutingTable(view, self.policy, pending, table)
+            table = RoutingTable(view, self.policy, pending, previous=table)
+            self._table = table
         elif pending != table.pending:
             table.set_pending(pending)
         return table

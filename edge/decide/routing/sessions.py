@@ -137,7 +137,9 @@ def where_to_begin(session: Session, node: ThisNode, router: Router, now: float)
         lowered = limit * (1 - HYSTERESIS) if limit in node.overflowing else limit
         search = RoomSearch(lowered, Offer(WANTED_KBPS, zone))
         return _find_room(session, node, router, search, now) or AtCdn(Need.OVERFLOW)
-    for kbps in dict.fromkeys((node.fair_kbps * limit, LOWEST_KBPS)):
+    # A node admits viewers up to `limit` times its capacity. With this offer, each of them still gets the fair share.
+    fair_kbps = node.fair_kbps * limit
+    for kbps in (LOWEST_KBPS,) if fair_kbps == LOWEST_KBPS else (fair_kbps, LOWEST_KBPS):
         if start := _find_room(session, node, router, RoomSearch(limit, Offer(kbps, zone)), now):
             return start
     return Refused(Reason.FULL)
@@ -166,9 +168,8 @@ def room_for_start(
     load = me.load.value
     if not is_guest:
         capacity = min(int(thresholds.START_LOAD * Offer(node.fair_kbps).capacity(load)), load.viewers_max)
-    elif (
-        other.ratio < thresholds.GUEST_START_LOAD
-    ):  # the other zone counts these viewers only when they arrive
+    elif other.ratio < thresholds.GUEST_START_LOAD:
+        # The chosen node counts these viewers only when they arrive, so it needs room to spare.
         capacity = int(thresholds.GUEST_START_LOAD * load.capacity)
     else:
         return None
@@ -185,20 +186,23 @@ def _find_room(
 ) -> Here | AtZone | AtNode | None:
     """A node with room on the terms of a search, if there is one."""
     table = router.table(now)
-    if chosen := session.chosen:
-        # Routing has chosen that node for its capacity at the wanted bitrates, so its choice holds only for these.
-        at_wanted = search._replace(offer=Offer(WANTED_KBPS, search.offer.zone))
+    chosen = session.chosen
+    if chosen is None:  # the viewer has requested the playlist from this node
+        if session.way is Way.DIRECT and (start := _without_redirect(session, node, table, search)):
+            return start
+        return None if session.was_just_moved else _nearest(session, router, search, now)
+
+    # Routing has chosen that node for its capacity at the wanted bitrates, so its choice holds only for these.
+    at_wanted = search._replace(offer=Offer(WANTED_KBPS, search.offer.zone))
+    if _has_room(table, chosen.node, at_wanted):
         found: AtNode | None = AtNode(chosen, router, Reason.ROOM)
-        if not _has_room(table, chosen.node, at_wanted):
-            found = _nearest(session, router, search._replace(with_this_node=True), now)
-        # Without a proxy, a viewer who is kept at the zone address stays with this very node.
-        stays_here = found and found.answer.url == node.zone_url and not session.is_proxied
-        if stays_here and not _has_room(table, table.view.self_name, search):
-            return _nearest(session, router, search, now)
-        return found
-    if session.way is Way.DIRECT and (start := _without_redirect(session, node, table, search)):
-        return start
-    return None if session.was_just_moved else _nearest(session, router, search, now)
+    else:
+        found = _nearest(session, router, search._replace(with_this_node=True), now)
+    # Without a proxy, a viewer who is kept at the zone address stays with this very node.
+    stays_here = found and found.answer.url == node.zone_url and not session.is_proxied
+    if stays_here and not _has_room(table, table.view.self_name, search):
+        return _nearest(session, router, search, now)
+    return found
 
 
 def _without_redirect(
@@ -209,7 +213,9 @@ def _without_redirect(
     capacity = search.offer.capacity(node.load, me.member.zone if me else "", has_arrived=True)
     if here := _here_if_room(node.viewers, capacity, search.limit):
         return here
-    for other in sharing_address(table.view) if session.is_proxied else ():
+    if not session.is_proxied:
+        return None
+    for other in sharing_address(table.view):
         if other.takes_viewers and not is_last_resort(other) and _has_room(table, other.name, search):
             return AtZone(other.name)
     return None
@@ -223,16 +229,13 @@ def _nearest(session: Session, router: Router, search: RoomSearch, now: float) -
 
 
 def _here_if_room(viewers: int, capacity: int, limit: float) -> Here | None:
-    return (
-        Here(Reason.ROOM, followers_max(viewers, capacity, limit))
-        if has_room(viewers, capacity, limit)
-        else None
-    )
+    if not has_room(viewers, capacity, limit):
+        return None
+    return Here(Reason.ROOM, followers_max(viewers, capacity, limit))
 
 
 def _has_room(table: RoutingTable, name: str, search: RoomSearch) -> bool:
     """Whether a node has room, with the viewers who are on their way there."""
     node = table.view.node(name)
-    return node is None or node_has_room(
-        search.offer.applied_to(node), table.pending.get(name, 0), search.limit
-    )
+    pending = table.pending.get(name, 0)
+    return node is None or node_has_room(search.offer.applied_to(node), pending, search.limit)

@@ -40,6 +40,7 @@ class RoutingTable:
         nodes = [node for node in view.nodes if _is_placed(node)]
         self._layout: Layout = _build_layout(view, nodes, previous._layout if previous else None)
         self.with_zone_address = {node.name for node in nodes if node.member.zone_url}
+        # Both lists have the indexes of the layout, with None for each node that is not of their kind.
         normal: list[NodeView | None] = []
         last_resort: list[NodeView | None] = []
         for node in nodes:
@@ -63,15 +64,16 @@ class RoutingTable:
 
     def choose(self, query: RouteQuery) -> Choice | None:
         """As `route`, without the text of the reason."""
-        choice = None
         # Prefer a node that accepts new viewers even for those who may be watching already.
-        for new in (True, False)[: 1 if query.new else 2]:
+        for as_new in (True,) if query.new else (True, False):
             for candidates in self.candidates:
-                if choice := candidates.choose_nearest(query, new) or candidates.choose_any(query, new):
-                    if query.previous:
-                        return self._prefer_current_node(query, choice, new)
-                    return self._prefer_asked_node(query, choice) if query.prefers_asked else choice
-        return choice
+                choice = candidates.choose_nearest(query, as_new) or candidates.choose_any(query, as_new)
+                if choice is None:
+                    continue
+                if query.previous:
+                    return self._prefer_current_node(query, choice, as_new)
+                return self._prefer_asked_node(query, choice) if query.prefers_asked else choice
+        return None
 
     def add(self, node: str) -> None:
         """Count a viewer who was sent to `node`."""
@@ -131,14 +133,16 @@ class RoutingTable:
         best_load = loads[best.node]
         if load >= (candidates.new_viewer_limits[current] if new else math.inf):
             return best
-        tiers = layout.tiers(query)
-        position = next(i for i, tier in enumerate(tiers) if layout.zone_of[current] in tier.zones)
-        best_position = next((i for i, tier in enumerate(tiers) if tier is best.tier), len(tiers))
-        if best_position < position and best_load < self.policy.full_load - hysteresis:
+        tiers = layout.tiers(query)  # the nearest first
+        distance = next(i for i, tier in enumerate(tiers) if layout.zone_of[current] in tier.zones)
+        best_distance = next((i for i, tier in enumerate(tiers) if tier is best.tier), len(tiers))
+        if best_distance < distance and best_load < self.policy.full_load - hysteresis:
             return best
-        if load >= (self.policy.full_load if best_position > position else best_load) + hysteresis:
+        # For a node that is further away, the viewer leaves only a node that is overfull.
+        tolerated_load = self.policy.full_load if best_distance > distance else best_load
+        if load >= tolerated_load + hysteresis:
             return best
-        tier = tiers[position]
+        tier = tiers[distance]
         group = next(group for group in tier.groups if current in group.nodes)
         rank = layout.order(group, query.path).index(current) + 1
         limit = candidates.load_limit(tier)
@@ -162,21 +166,24 @@ def _is_placed(node: NodeView) -> bool:
 
 
 def _build_layout(view: ClusterView, nodes: list[NodeView], previous: Layout | None) -> Layout:
-    # Comparing what a layout is made of costs far less than making it again, and hardly ever does it change.
+    """The layout of the nodes. It hardly ever changes and is costly to build, so `previous` is used if it fits."""
+    distances = zone_distances(view)
+    # The raw data are cheapest to compare.
     basis = (
         [node.member for node in view.nodes],
         [node.load.value.capacity if node.load else None for node in view.nodes],
-        zone_distances(view),
+        distances,
     )
     if previous and previous.basis == basis:
         return previous
+    # Not every change of those affects the layout, so what follows from them is compared too.
     placements = tuple(
         NodePlacement(
             node.member.name, node.member.zone, node.member.region, node.member.isp, capacity_weight(node)
         )
         for node in nodes
     )
-    inputs = (placements, zone_regions(view), basis[2])
+    inputs = (placements, zone_regions(view), distances)
     layout = previous if previous and previous.inputs == inputs else Layout(*inputs, previous)
     layout.basis = basis
     return layout

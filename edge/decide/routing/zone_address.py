@@ -30,8 +30,10 @@ def merge_by_address(nodes: Sequence[NodeView]) -> list[NodeView]:
     merged = list[NodeView]()
     groups = dict[tuple[str, str], list[NodeView]]()
     for node in nodes:
-        url = node.member.zone_url
-        (groups.setdefault((node.member.zone, url), []) if url else merged).append(node)
+        if url := node.member.zone_url:
+            groups.setdefault((node.member.zone, url), []).append(node)
+        else:
+            merged.append(node)
     return merged + [_merge(group) for group in groups.values()]
 
 
@@ -47,10 +49,10 @@ def own_share(own: ViewerSample, others: Iterable[Collection[int]]) -> float | N
     samples = [own, *others]
     # Above the highest hash of a full sample, nothing is known about its node.
     known_max = min((max(sample) for sample in samples if len(sample) >= SAMPLE_SIZE), default=HASHES)
-    nodes = Counter(viewer for sample in samples for viewer in dict.fromkeys(sample))
+    seen_by = Counter(viewer for sample in samples for viewer in dict.fromkeys(sample))  # how many nodes
     weights = {viewer: weight for viewer, weight in own.items() if viewer <= known_max}
     total = sum(weights.values())
-    return sum(weight / nodes[viewer] for viewer, weight in weights.items()) / total if total else None
+    return sum(weight / seen_by[viewer] for viewer, weight in weights.items()) / total if total else None
 
 
 def proxy_weight(view: ClusterView) -> int:
@@ -65,17 +67,19 @@ def proxy_weight(view: ClusterView) -> int:
     if is_last_resort(me):
         return 1
     own = me.load.value
-    mean_load = sum(load.streams for load in (own, *others)) / sum(load.capacity for load in (own, *others))
-    weight = own.capacity / max(load.capacity for load in (own, *others))
-    if own.ratio > (load_max := max(_BUSY_LOAD, _LOAD_BOUND * mean_load)):
+    loads = (own, *others)
+    mean_load = sum(load.streams for load in loads) / sum(load.capacity for load in loads)
+    weight = own.capacity / max(load.capacity for load in loads)
+    load_max = max(_BUSY_LOAD, _LOAD_BOUND * mean_load)
+    if own.ratio > load_max:
         weight *= load_max / own.ratio
     return max(1, _WEIGHT_STEP * round(100 * weight / _WEIGHT_STEP))
 
 
 def fitness(node: NodeView) -> int:
-    """0 for a node that serves normally, and more the less it is of use to viewers."""
+    """A rank, the lower the better: 0 serves normally, 1 is a last resort, and from 2 on it takes no viewers."""
     if node.takes_viewers:
-        return int(is_last_resort(node))
+        return 1 if is_last_resort(node) else 0
     return 2 + node.member.status
 
 
@@ -85,20 +89,19 @@ def address_name(url: str) -> str:
 
 
 def _merge(nodes: list[NodeView]) -> NodeView:
-    """One node with the sums of the fittest ones, and the shortest link."""
+    """One node that stands for the fittest ones: it has their viewers, their capacity, and their shortest link."""
     best = min(map(fitness, nodes))
     fittest = [node for node in nodes if fitness(node) == best]
-    first = min(fittest, key=lambda node: (node.load is None, node.level))
-    name = address_name(first.member.zone_url)
-    loads = [node.load.value for node in fittest if node.load]
-    report = first.load
+    # All other fields are those of the node with the lowest level, among those that have reported a load.
+    model = min(fittest, key=lambda node: (node.load is None, node.level))
+    report = model.load
     if report:
+        loads = [node.load.value for node in fittest if node.load]
         streams = sum(load.streams for load in loads)
         capacity = sum(load.capacity for load in loads)
-        report = structs.replace(
-            report, value=structs.replace(report.value, streams=streams, capacity=capacity)
-        )
-    link = min(
-        (node.link for node in fittest if node.link), key=lambda candidate: candidate.rtt_s, default=None
-    )
-    return replace(first, member=structs.replace(first.member, name=name), load=report, link=link)
+        total = structs.replace(report.value, streams=streams, capacity=capacity)
+        report = structs.replace(report, value=total)
+    links = (node.link for node in fittest if node.link)
+    shortest = min(links, key=lambda link: link.rtt_s, default=None)
+    member = structs.replace(model.member, name=address_name(model.member.zone_url))
+    return replace(model, member=member, load=report, link=shortest)

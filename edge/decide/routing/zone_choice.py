@@ -59,9 +59,11 @@ class Split(NamedTuple):
 
     def zone_for(self, client: bytes) -> Zone:
         """The zone for a subnet or resolver. If shares change a little, few clients get another one."""
+        # The hash puts the client on a scale from 0 to 1, on which the shares follow each other.
         point = (crc32(client) * _SPREAD & 0xFFFFFFFF) / 2**32
         for zone, share in self.shares:
-            if (point := point - share) < 0:
+            point -= share
+            if point < 0:
                 return zone
         return self.shares[-1][0]
 
@@ -90,15 +92,15 @@ def sum_zones(
     zones = []
     for name, members in sorted(by_zone.items()):
         fittest = [node for node in members if fitness(node) == best]
+        # A lost zone keeps the viewers that it reported last, because they are about to come to other zones.
+        counted = [node for node in members if node.alive] if fittest else members
         zone = Zone(
             name=name,
             region=regions.get(name, ""),
             position=positions.get(name),
             addresses=zone_addresses(fittest),
             capacity=sum(_capacity(node, full_load) for node in fittest),
-            viewers=sum(
-                node.load.value.streams for node in members if node.load and (node.alive or not fittest)
-            ),
+            viewers=sum(node.load.value.streams for node in counted if node.load),
             expected=expected.get(name, 0.0) if expected else 0.0,
         )
         zones.append(zone)
@@ -110,10 +112,15 @@ def nodes_for_viewers(view: ClusterView) -> list[NodeView]:
 
     If any has IPv4, those without it are left out: resolvers would give their empty answer to all viewers.
     """
-    # Before its first report, nobody knows whether a live node is ready.
-    known = (node for node in view.nodes if (node.load.value.capacity if node.load else not node.alive))
-    nodes = [node for node in known if node.member.zone_ips]
-    return [node for node in nodes if any(":" not in ip for ip in node.member.zone_ips)] or nodes
+    nodes = [node for node in view.nodes if node.member.zone_ips and _is_for_viewers(node)]
+    with_ipv4 = [node for node in nodes if any(":" not in ip for ip in node.member.zone_ips)]
+    return with_ipv4 or nodes
+
+
+def _is_for_viewers(node: NodeView) -> bool:
+    if node.load is None:
+        return not node.alive  # before its first report, nobody knows whether a live node is ready
+    return node.load.value.capacity > 0
 
 
 def zone_addresses(nodes: Iterable[NodeView]) -> tuple[str, ...]:
@@ -141,7 +148,9 @@ class ZoneChoice:
 
     def tiers(self, place: Place) -> list[list[Zone]]:
         """The zones with capacity, in groups that are equally near to a place, the nearest first."""
-        layout = self._layout = self._layout or _layout_of(list(self.zones.values()))
+        if self._layout is None:
+            self._layout = _layout_of(list(self.zones.values()))
+        layout = self._layout
         tiers = layout.tiers(RouteQuery("", place.zone, region=place.region))
         return [[self.zones[layout.zones[index]] for index in tier.zones] for tier in tiers]
 
@@ -152,6 +161,7 @@ class ZoneChoice:
         is_lost = home is not None and not home.capacity
         shares = _share_lost(tiers, home.viewers) if home and is_lost else _share_new(tiers)
         zones = tuple((self.zones[name], share) for name, share in shares.items())
+        # The fuller the nearest or chosen zones are, the sooner the shares may change, and the shorter is the TTL.
         load = max(candidate.load for candidate in (*tiers[0], *(zone for zone, _ in zones)))
         calm = 0.0 if is_lost else _falling(load, BUSY_SHARE, FILLING_LOAD + _RAMP)
         return Split(zones, _SHORTEST_TTL + calm * (1 - _SHORTEST_TTL))
@@ -162,48 +172,66 @@ def _capacity(node: NodeView, full_load: float) -> float:
 
 
 def _with_intakes(zones: Sequence[Zone]) -> tuple[Zone, ...]:
+    """The zones, each with the shares of the viewers that it takes.
+
+    With a `filling_load` of 70%, the intake of overflow falls from 1 to 0 between loads of 60% and 70%. The intake of
+    the zone's own viewers does so between 70% and 80%.
+    """
     capacity = sum(zone.capacity for zone in zones)
-    filling_load = max(FILLING_LOAD, sum(zone.viewers for zone in zones if zone.capacity) / capacity)
-    peak_load = max(1.0, sum(zone.expected for zone in zones) / capacity)
+    mean_load = sum(zone.viewers for zone in zones if zone.capacity) / capacity
+    filling_load = max(FILLING_LOAD, mean_load)
+    peak_load = max(1.0, sum(zone.expected for zone in zones) / capacity)  # during events
 
     def with_intake(zone: Zone) -> Zone:
-        now = _falling(zone.load, filling_load, min(1.0, filling_load + _RAMP))
+        by_load = _falling(zone.load, filling_load, min(1.0, filling_load + _RAMP))
         # Sessions stay where they begin, so a zone that is too small for an event shares it from the start.
-        at_peak = round(peak_load * zone.capacity / zone.expected, 3) if zone.expected else 1.0
-        if at_peak < now:
-            return replace(zone, intake=at_peak, reason=f"expects {zone.expected:,.0f} viewers for an event")
+        by_event = round(peak_load * zone.capacity / zone.expected, 3) if zone.expected else 1.0
+        if by_event < by_load:
+            return replace(zone, intake=by_event, reason=f"expects {zone.expected:,.0f} viewers for an event")
+        if by_load == 1:
+            reason = "has room"
+        else:
+            reason = "is full" if zone.load >= 1 else f"is above a load of {filling_load:.0%}"
         overflow = _falling(zone.load, filling_load - _RAMP, min(1.0, filling_load))
-        reason = "is full" if zone.load >= 1 else f"is above a load of {filling_load:.0%}"
-        return replace(zone, intake=now, overflow_intake=overflow, reason="has room" if now == 1 else reason)
+        return replace(zone, intake=by_load, overflow_intake=overflow, reason=reason)
 
     return tuple(with_intake(zone) if zone.capacity else zone for zone in zones)
 
 
 def _falling(load: float, begin: float, end: float) -> float:
     """1 up to the load `begin`, 0 from `end` on, and a straight line between them."""
-    return 0.0 if load >= end else 1.0 if load <= begin else round((end - load) / (end - begin), 2)
+    if load >= end:
+        return 0.0
+    return 1.0 if load <= begin else round((end - load) / (end - begin), 2)
 
 
 def _share_new(tiers: Sequence[Sequence[Zone]]) -> dict[str, float]:
-    """The shares of new sessions. What no zone takes stays near: nodes send it to another CDN, or refuse it."""
+    """The shares of new sessions, by zone. Each tier takes its highest intake of what the nearer ones have left."""
     shares = dict[str, float]()
     left = 1.0
     for tier in tiers:
         intakes = {zone: zone.intake if tier is tiers[0] else zone.overflow_intake for zone in tier}
         left -= _add(shares, left * max(intakes.values()), intakes)
+    # The rest goes to all zones that take any overflow.
     left -= _add(shares, left, {zone: zone.overflow_intake for tier in tiers for zone in tier})
+    # If there is none, it stays near: nodes send it to another CDN, or refuse it.
     _add(shares, left, dict.fromkeys(tiers[0], 1.0))
     return shares
 
 
 def _share_lost(tiers: Sequence[Sequence[Zone]], viewers: int) -> dict[str, float]:
-    """The shares of the viewers of a lost zone. They all come at once, before any load shows it."""
+    """The shares of the viewers of a lost zone, by zone.
+
+    They all come at once, before any load shows it. So each tier gets no more of them than it has room for. The rest
+    is spread over all zones by capacity.
+    """
     shares = dict[str, float]()
     left = 1.0
     for tier in tiers:
         intakes = {zone: zone.intake for zone in tier}
         room = sum(zone.intake * (zone.capacity - zone.viewers) for zone in tier)
-        left -= _add(shares, min(left * max(intakes.values()), room / max(1, viewers)), intakes)
+        taken = min(left * max(intakes.values()), room / max(1, viewers))
+        left -= _add(shares, taken, intakes)
     _add(shares, left, {zone: 1.0 for tier in tiers for zone in tier})
     return shares
 
@@ -220,6 +248,7 @@ def _add(shares: dict[str, float], share: float, intakes: Mapping[Zone, float]) 
 def _layout_of(zones: Sequence[Zone]) -> Layout:
     """Each zone counts as one node. Distances are those on the globe, because round trips differ by name server."""
     positions = {zone.name: zone.position for zone in zones if zone.position}
+    # The scale is logarithmic and rounded, so that zones at a similar distance are equally near.
     distances = {
         name: {
             other: round(2 * math.log2(1 + distance_km(here, there))) for other, there in positions.items()

@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any
 
 from edge.config.cdns import CDNS_MAX
@@ -15,20 +16,16 @@ from edge.node.cdns import Cdns
 from edge.node.orders.events import DurableEvents
 
 
+@dataclass(eq=False, repr=False)
 class CdnRegistry:
-    """Creates, applies and lists the changes of other CDNs.
+    """Creates, applies and lists the changes of other CDNs."""
 
-    Args:
-        events: has the changes.
-        cdns: the CDNs to change.
-        protection: says which services need tokens.
-    """
+    events: DurableEvents  # has the changes
+    cdns: Cdns
+    protection: Callable[[], Protection]  # says which services need tokens
 
-    def __init__(self, events: DurableEvents, cdns: Cdns, protection: Callable[[], Protection]) -> None:
-        self._events = events
-        self._cdns = cdns
-        self._protection = protection
-        events.subscribe(CDN_CHANGES, lambda _: cdns.refresh())
+    def __post_init__(self) -> None:
+        self.events.subscribe(CDN_CHANGES, lambda _: self.cdns.refresh())
 
     def change(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Create a change from one of `add`, `drain`, `remove` and `reset`, which is a name, and from settings.
@@ -39,46 +36,45 @@ class CdnRegistry:
         """
         [action] = [name for name in ACTIONS if name in fields]
         name = fields[action]
-        configured = {cdn.name: cdn for cdn in self._cdns.configured}
+        configured = {cdn.name: cdn for cdn in self.cdns.configured}
         earlier = {
             stored.name: stored
-            for stored in self._events.orders(CDN_CHANGES)
+            for stored in self.events.orders(CDN_CHANGES)
             if stored.action in ("add", "drain")
         }
-        if action != "add" and name not in configured | earlier:
-            known = ", ".join(configured | earlier) or "none"
-            raise ConfigError(action, f"no CDN is called {name!r}", f"known are: {known}")
-        if action == "add" and name not in configured | earlier and len(configured | earlier) >= CDNS_MAX:
+        known = configured | earlier
+        if action != "add" and name not in known:
+            names = ", ".join(known) or "none"
+            raise ConfigError(action, f"no CDN is called {name!r}", f"known are: {names}")
+        if action == "add" and name not in known and len(known) >= CDNS_MAX:
             raise ConfigError("add", f"there are {CDNS_MAX} CDNs", "remove one first")
+        # The new change replaces the earlier one, so it has to repeat those settings.
         settings = dict(earlier[name].settings) if name in earlier and action in ("add", "drain") else {}
         settings |= {key: fields[key] for key in SETTINGS if key in fields}
         change = CdnChange(name, action, settings)
-        change.apply(configured.get(name))
-        return self._events.create_change(CDN_CHANGES, change)
+        change.apply(configured.get(name))  # only to check the settings
+        return self.events.create_change(CDN_CHANGES, change)
 
     def status(self) -> dict[str, Any]:
         """All CDNs as this node sees them: those that get viewers first."""
         changed_at = {
             change.name: change.accepted_by
-            for change in self._events.orders(CDN_CHANGES)
+            for change in self.events.orders(CDN_CHANGES)
             if change.action != "reset"
         }
         states = sorted(
-            self._cdns.selector.states, key=lambda state: (is_drained(state.cdn), not state.healthy)
+            self.cdns.selector.states, key=lambda state: (is_drained(state.cdn), not state.healthy)
         )
-        listed = [
-            _state_json(state)
-            | {
-                "changed_at": changed_at.get(state.cdn.name, ""),
-                "warning": self._protection().cdn_warning(state.cdn),
-            }
-            for state in states
-        ]
-        return {"self": self._events.node_name, "cdns": listed}
+        listed = []
+        for state in states:
+            warning = self.protection().cdn_warning(state.cdn)
+            accepted_by = changed_at.get(state.cdn.name, "")
+            listed.append(_state_json(state) | {"changed_at": accepted_by, "warning": warning})
+        return {"self": self.events.node_name, "cdns": listed}
 
     def has_effect(self, change: CdnChange) -> bool:
         """Whether a change still has an effect."""
-        configured = [cdn.name for cdn in self._cdns.configured]
+        configured = [cdn.name for cdn in self.cdns.configured]
         return change.name in configured if change.action == "remove" else change.action != "reset"
 
 

@@ -39,6 +39,7 @@ class LoadVisitor:
                 await self._visit(name)
 
     async def _visit(self, name: str) -> None:
+        """Request a segment from a node as `VISITS` new viewers, in a folder for which real ones were sent there."""
         node = self.gossip.view().node(name)
         path = self.last_paths.get(name)
         if node is None or not node.member.public or path is None:
@@ -51,6 +52,7 @@ class LoadVisitor:
             log.info("%s reports fewer viewers than were sent there, and cannot be checked: %s", name, error)
 
     async def _request(self, http: aiohttp.ClientSession, name: str, url: URL) -> None:
+        """Be one new viewer. If the node has served them, gossip expects them in its reports."""
         viewer = secrets.token_hex(8)
         headers = {"CMCD-Session": f'sid="{viewer}"'}
         ssl = self.tls.context

@@ -59,8 +59,10 @@ class Rerouter:
         view = self.gossip.view()
         paths = cluster_paths(view, time.monotonic())
         for step in self._planner.plan(view, paths, self._reroutes, self.serving.steering.cdns(), wall_s):
-            self.steps[step.phase] += self._publish(step)
+            if self._publish(step):
+                self.steps[step.phase] += 1
         for reroute in self.running():
+            # The nodes of the bad zone renew it at half of its lifetime. They take turns, so that one is enough.
             renew_at = self._expiries[reroute.place] - REROUTE_TTL_S / 2 + turn_s(view, self._zone)
             if reroute.bad_zone == self._zone and wall_s >= renew_at:
                 self._publish(reroute)
@@ -80,7 +82,8 @@ class Rerouter:
 
     def _publish(self, reroute: Reroute) -> bool:
         is_published = self.events.try_to_create(REROUTES, reroute)
-        self.not_announced += not is_published
+        if not is_published:
+            self.not_announced += 1
         return is_published
 
     def _apply(self, event: Durable) -> None:

@@ -56,9 +56,10 @@ class CdnSigner(NamedTuple):
         special = _SPECIAL_AT_AKAMAI if self.kind == "akamai" else _SPECIAL
         folder = special.sub(lambda found: f"%{ord(found[0]):02X}", folder)
         token = self.sign(f"{folder}/", int(min(expires, expires_max)))
-        if self.kind == "rfc9246-path" and urlsplit(folder).path:  # the root has no segment for it
-            return f"{folder};{token}/{name}{'?' if query else ''}{query}"
-        return f"{folder}/{name}?{query}{'&' if query else ''}{token}"
+        # A token in the path is attached to the folder's name. The root has none, so there it goes into the query.
+        if self.kind == "rfc9246-path" and urlsplit(folder).path:
+            return f"{folder};{token}/{name}?{query}" if query else f"{folder};{token}/{name}"
+        return f"{folder}/{name}?{query}&{token}" if query else f"{folder}/{name}?{token}"
 
 
 def create_signer(cdn: Cdn) -> CdnSigner:

@@ -95,7 +95,7 @@ class CdnRedirects:
             path = normal_path(marks.path if marks else path)
         except BadTargetError:
             return None
-        if marks and marks.token:
+        if marks and marks.token:  # the path has lost its marks, so their token moves into the query
             query = f"{_TOKEN.sub('', query)}&{TOKEN_FIELD}={marks.token.jwt}"
         service = self.protection().table.of_path(path)
         allowed_until: dict[str, float] = {}  # by name of the CDN
@@ -119,11 +119,12 @@ class CdnRedirects:
         _, membership, viewers = self._current_cluster()
         cdns = self.selector.fallbacks(shard, viewers, membership, time.monotonic())
         service = self.protection().table.of_path(path) if path else None
-        name, scope = (service.name, service.scope) if service else ("", "")
+        service_name = service.name if service else ""
+        scope = service.scope if service else ""
         return tuple(
             Pathway(f"{PATHWAY_PREFIX}{cdn.name}", cdn.url.rstrip("/"), scope)
             for cdn in cdns
-            if not path or (cdn.serves(name) and not self.protection().withholds(path, cdn))
+            if not path or (cdn.serves(service_name) and not self.protection().withholds(path, cdn))
         )
 
     def on_steering_request(self, request: Request) -> None:
@@ -152,12 +153,14 @@ class CdnRedirects:
             return 0.0
         if cdn.name not in self.signers():
             return math.inf
+        # The CDN's token will allow the whole folder, so the viewer must be allowed all of it.
         folder = path[: path.rfind("/") + 1]
         if _AMBIGUOUS.search(folder) or not table.publishes(folder):
             return 0.0
         return self.guard.folder_allowed_until(request, folder, cdn) if self.guard else math.inf
 
     def _url(self, cdn: Cdn, path: str, query: str, allowed_until: float) -> str:
+        """The URL at a CDN, without the fields that only nodes read. A signed one loses the viewer's token."""
         url = cdn.url.rstrip("/") + path
         query = _OWN_FIELDS.sub("", query)
         if signer := self.signers().get(cdn.name):
@@ -169,10 +172,14 @@ class CdnRedirects:
 def _query_for(cdn: Cdn, table: ServiceTable, query: str) -> str:
     """A query with the token as the login service has made it; without it, if the CDN gets tokens of its own."""
     if cdn.signing == "none":
-        return _TOKEN.sub(
-            lambda match: f"&{fields}" if (fields := unwrap(without_session(match[1]))[1]) else match[0],
-            query,
-        )
+        return _TOKEN.sub(_original_token, query)
     for service in table.services:
-        query = without_token_fields(service, query) if cdn.serves(service.name) else query
+        if cdn.serves(service.name):
+            query = without_token_fields(service, query)
     return query
+
+
+def _original_token(field: re.Match[str]) -> str:
+    """The query fields that a node has wrapped into a token field; that field itself if it wraps none."""
+    _, fields = unwrap(without_session(field[1]))
+    return f"&{fields}" if fields else field[0]

@@ -172,18 +172,21 @@ class Routes:
         node = self.this_node(now)
         start = where_to_begin(session, node, self.router, now)
         while self._cdns:
+            # The selector remembers whether sessions overflow, for the hysteresis of the next decision.
             if Need.OVERFLOW in session.cdns and start.reason in (Reason.ROOM, Need.OVERFLOW):
                 self._cdns.selector.on_room(session_limit(session, node), found=start.reason is Reason.ROOM)
             if not isinstance(start, AtCdn):
                 break
             if answer := self._cdns.find(start.reason, request, target):
                 return answer
+            # No CDN takes this viewer for that need, so the decision is made again without it.
             session = session._replace(cdns=session.cdns - {start.reason})
             start = where_to_begin(session, node, self.router, now)
         assert not isinstance(start, AtCdn)
+        is_only_asking = session.way is Way.ROUTED and request.method == "HEAD"  # no viewer follows it
         if isinstance(start, AtZone):
             self.router.add(start.node, now, 1)
-        elif isinstance(start, AtNode) and not (session.way is Way.ROUTED and request.method == "HEAD"):
+        elif isinstance(start, AtNode) and not is_only_asking:
             start.router.on_sent(session.query, start.answer, now)
         return start
 
@@ -198,8 +201,9 @@ class Routes:
             path = inside_target(self._services, request.host, fields.path)
             query = route_query(path, self.locator.place(request, fields.place), fields.node, request.viewer)
             is_json = wants_json(request, fields)
-            # A program that asks for all viewers must not put them into one group.
-            query = self._rerouted(query, str(self._rng.random()) if is_json else request.address)
+            # Reroutes divide viewers by address. JSON may be for a program that asks on behalf of many viewers.
+            client = str(self._rng.random()) if is_json else request.address
+            query = self._rerouted(query, client)
             target = with_query(path, fields.rest)
             # A viewer who names their previous node has been admitted there.
             found = self._route(request, query, target, is_new=query.new and not query.previous)
@@ -222,14 +226,17 @@ class Routes:
     def move_session(self, request: Request, chosen: RouteAnswer, *, is_markable: bool) -> Response | None:
         """A redirect for the first request of a session; None if this node is to answer it.
 
-        A zone address takes the whole session. A node without one gets only the media, by a mark in their URIs.
+        A zone address takes the whole session. A node without one gets only the media, by a mark in their URIs, if
+        the playlist `is_markable`.
         """
         if chosen.url == self.zone_url:
-            is_moved = self.is_at_own_url(request)  # which ends with this machine
+            # The session stays in this zone. It must leave this node's own URL, which fails with this machine.
+            must_redirect = self.is_at_own_url(request)
         else:
-            is_moved = self._has_zone_address(chosen.node) or bool(self.zone_url and not is_markable)
-        target = with_query(request.path_at_nodes, request.query)
-        return self._redirect(request, chosen, target) if is_moved else None
+            must_redirect = self._has_zone_address(chosen.node) or bool(self.zone_url and not is_markable)
+        if not must_redirect:
+            return None
+        return self._redirect(request, chosen, with_query(request.path_at_nodes, request.query))
 
     def redirect_object(self, request: Request) -> Response | None:
         """A redirect to the viewer's node, for an object at `ROUTE_PATH`/<path>; None if this node serves it."""
@@ -238,11 +245,13 @@ class Routes:
         if chosen is None:
             at_cdn = self._cdns.find(Need.FAILOVER, request, target) if self._cdns else None
             return self._redirect(request, at_cdn or Refused(Reason.NO_NODE), target)
-        is_named = request.marks is not None and request.marks.node == chosen.node
-        if is_named and request.shard is None and chosen.node == self.shards.table.view.self_name:
+        is_marked_node = request.marks is not None and request.marks.node == chosen.node
+        has_shard = request.shard is not None
+        if is_marked_node and not has_shard and chosen.node == self.shards.table.view.self_name:
             return None
         response = _redirect_response(chosen.node, chosen.url + target, chosen.reason)
-        if is_named or request.shard is not None:
+        # In these cases the choice does not depend on the viewer, so a cache in front may store it.
+        if is_marked_node or has_shard:
             vary = Vary.PLACE if by_place else Vary.NOTHING
             response.lease = Lease(vary=vary, for_s=STORED_S, node_url=chosen.url)
         return response
@@ -292,7 +301,9 @@ class Routes:
             return None
         load = node.load.value
         viewers = load.streams + table.pending.get(name, 0)
-        capacity = Offer(WANTED_KBPS if viewers < load.capacity else LOWEST_KBPS).capacity(load)
+        # A node that is full at the bitrates that viewers want may still have room at the lowest.
+        kbps = WANTED_KBPS if viewers < load.capacity else LOWEST_KBPS
+        capacity = Offer(kbps).capacity(load)
         viewers_max = followers_max(viewers, capacity, self.router.policy.full_load)
         return Lease(
             viewers_max=viewers_max, node_url=node_url, counters=(partial(self._add_followers, name),)
@@ -310,8 +321,8 @@ class Routes:
             BadRouteRequestError: the query cannot be answered.
         """
         fields = parse_route_request(raw_query)
-        address = next((part[8:] for part in fields.rest.split("&") if part.startswith("address=")), "")
-        address = unquote_plus(address)
+        address_field = next((part for part in fields.rest.split("&") if part.startswith("address=")), "")
+        address = unquote_plus(address_field.removeprefix("address="))
         place = self.locator.place_of_address(address, fields.place)
         query = route_query(fields.path, place, fields.node)
         explanation = self.router.explain(self._rerouted(query, address), time.monotonic())
@@ -361,8 +372,9 @@ class Routes:
         reroute = self._reroutes.get((place.zone, place.isp))
         if reroute and reroute.used and (me := self._member()):
             return any(target.source == me.zone for target in reroute.used)
-        is_unknown = bool(self.zone_url) and not (place.zone or place.region)
-        return is_unknown or (not (given.zone or given.region) and self._keeps(place))
+        if self.zone_url and not (place.zone or place.region):
+            return True
+        return not (given.zone or given.region) and self._keeps(place)
 
     def _rerouted(self, query: RouteQuery, client: str) -> RouteQuery:
         """The query with the zone to which the viewer's group is rerouted, if it would else use the bad path."""
@@ -404,6 +416,7 @@ class Routes:
         return response
 
     def _json(self, found: Routed, target: str) -> Response:
+        """The answer in JSON. A refusal has the status and the headers of `refuse`, but is not stored."""
         answer: dict[str, Any]
         if isinstance(found, Refused):
             response = self.refuse(found)

@@ -53,8 +53,8 @@ def redirect_target(request: Request, services: ServiceIndex, *, is_moved: bool)
     if request.raw_path == ROUTE_PATH:
         fields = parse_route_request(request.query)
         return with_query(inside_target(services, request.host, fields.path), fields.rest)
-    query = (mark_as_moved(request.query) or request.query) if is_moved else request.query
-    return with_query(request.path_at_nodes, query)
+    marked = mark_as_moved(request.query) if is_moved else None
+    return with_query(request.path_at_nodes, marked or request.query)
 
 
 def place_in_query(raw_query: str) -> Place:

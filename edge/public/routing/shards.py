@@ -13,24 +13,21 @@ from edge.decide.routing.steering import SteeringAnswer, SteeringPolicy, Steerin
 from edge.http.request import Request
 from edge.state.view import ClusterView
 
-QUERY = (
-    "edge-shard"  # query field in the Location of a live MPD: the session is running, and this is its shard
-)
+# Query field in the Location of a live MPD: the session is running, and this is its shard.
+QUERY = "edge-shard"
 WATCHED_S = 5.0  # players and caches keep an order for less than this
 STORED_S = WATCHED_S - 1  # by a cache in front, which forgets it when it changes
 SHARDS_MAX = 16_384
 _NUMBER = re.compile(rf"(?:^|&){QUERY}=(\d{{1,3}})(?=&|$)")
 
 
+@dataclass(slots=True)
 class _Order:
-    """The order of nodes for a shard, the table it was computed from, and when it was last requested."""
+    """The order of nodes for a shard."""
 
-    __slots__ = ("requested_at", "steering", "table")
-
-    def __init__(self, steering: SteeringAnswer, table: SteeringTable, requested_at: float) -> None:
-        self.steering = steering
-        self.table = table
-        self.requested_at = requested_at
+    steering: SteeringAnswer
+    table: SteeringTable  # from which it was computed
+    requested_at: float  # most recently
 
 
 @dataclass(eq=False, repr=False)
@@ -65,7 +62,7 @@ class Shards:
         """The current order of nodes for a shard; None if no node is alive."""
         now = self.clock()
         table = self.table
-        order = self._orders.pop(shard, None)
+        order = self._orders.pop(shard, None)  # and put back at the end, as the most recently requested
         if order and order.table is table:
             order.requested_at = now
             self._orders[shard] = order
@@ -84,12 +81,13 @@ class Shards:
 
     def update(self) -> bool:
         """Recompute the orders that players may still use; whether any has changed since the last call."""
-        now = self._table_at = self.clock()
+        now = self.clock()
+        self._table_at = now
         changed, self._changed = self._changed, False
         if not self._refresh_table():
             return changed
         for shard, order in reversed(list(self._orders.items())):
-            if now >= order.requested_at + WATCHED_S:
+            if now >= order.requested_at + WATCHED_S:  # the remaining ones were requested even earlier
                 break
             steering = self._table.steer(shard, order.steering)
             if steering is None or steering.nodes != order.steering.nodes:
@@ -103,6 +101,7 @@ class Shards:
         return changed
 
     def _refresh_table(self) -> bool:
+        """Rebuild the table if the view has changed, and return whether it has."""
         view = self.view()
         if view is self._table.view:
             return False

@@ -6,6 +6,8 @@ choice does not depend on the object or on which node is asked, and a cache in f
 If the node has got a zone address since, its viewers use that.
 """
 
+from dataclasses import dataclass
+
 from edge.decide.overload.policy import is_last_resort
 from edge.decide.routing.query import RouteAnswer
 from edge.decide.routing.shards import Shard
@@ -15,36 +17,35 @@ from edge.public.viewers.geo import Locator
 from edge.state.view import NodeView
 
 
+@dataclass(eq=False, repr=False)
 class StickyNodes:
-    """Finds the node of a viewer.
+    """Finds the node of a viewer."""
 
-    Args:
-        shards: have the order of nodes, and the state of the cluster.
-        locator: finds the zones of viewers.
-    """
+    shards: Shards  # have the order of nodes, and the state of the cluster
+    locator: Locator  # finds the zones of viewers
 
-    def __init__(self, shards: Shards, locator: Locator) -> None:
-        self._shards = shards
-        self._locator = locator
+    def __post_init__(self) -> None:
         self._healthy: dict[str, NodeView] = {}  # by name, as of the last `update`
 
     def find(self, request: Request) -> tuple[RouteAnswer | None, bool]:
         """The node, if any is alive; and whether viewers at other places may have another one."""
-        table = self._shards.table
+        table = self.shards.table
         name = request.marks.node if request.marks else ""
         node = table.view.node(name) if name else None
         if node and keeps_viewers(node):
             self._healthy[name] = node
             return RouteAnswer(name, node.member.viewer_url, "the viewer stays there"), False
-        zone = node.member.zone if node else self._locator.place(request).zone
-        shards = self._shards.policy.shards
+        # The viewer gets the first node of their shard: in the zone of the marked node, or else in their own.
+        zone = node.member.zone if node else self.locator.place(request).zone
+        shards = self.shards.policy.shards
         number = hashed_shard(request.viewer, shards) if request.shard is None else request.shard % shards
-        order = self._shards.order(Shard(zone if table.has_zone(zone) else "", number))
-        by_place = node is None and self._locator.knows_places
+        order = self.shards.order(Shard(zone if table.has_zone(zone) else "", number))
+        by_place = node is None and self.locator.knows_places
         if order is None:
             return None, by_place
         reason = f"{name} takes no viewers; {order.reason}" if name else order.reason
-        return RouteAnswer(*order.pathways[0], reason), by_place
+        first_node, url = order.pathways[0]
+        return RouteAnswer(first_node, url, reason), by_place
 
     def update(self) -> bool:
         """Whether a node with assigned viewers has failed, or has changed its URL, since the last call."""
@@ -53,7 +54,7 @@ class StickyNodes:
         known = self._healthy
         self._healthy = {
             node.name: node
-            for node in self._shards.table.view.nodes
+            for node in self.shards.table.view.nodes
             if node.name in known
             and keeps_viewers(node)
             and node.member.viewer_url == known[node.name].member.viewer_url

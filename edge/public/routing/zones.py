@@ -3,6 +3,7 @@
 import math
 import time
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 
 from edge.config import Config
 from edge.decide.orders.event_capacity import expected_viewers
@@ -13,25 +14,16 @@ from edge.state.view import VIEW_AGE_S, ClusterView
 _VIEW_AGES = 4  # for so many a choice is used: 0.2 s, and longer in large clusters
 
 
+@dataclass(eq=False, repr=False)
 class CurrentZones:
-    """The zones as this node knows them; none without `dns.domain`.
+    """The zones as this node knows them; none without `dns.domain`."""
 
-    Args:
-        config: all settings.
-        view: the current state of the cluster.
-        near_events: the scheduled events that are running or about to begin.
-    """
+    config: Config
+    view: Callable[[], ClusterView]  # the current state of the cluster
+    near_events: Callable[[], Iterable[ScheduledEvent]]  # those that are running or about to begin
 
-    def __init__(
-        self,
-        config: Config,
-        view: Callable[[], ClusterView],
-        near_events: Callable[[], Iterable[ScheduledEvent]],
-    ) -> None:
-        self.view = view
-        self._near_events = near_events
-        self._is_enabled = bool(config.dns.domain)
-        self._full_load = config.full_load
+    def __post_init__(self) -> None:
+        self._is_enabled = bool(self.config.dns.domain)
         self._choice = ZoneChoice(())
         self._refreshed_at = -math.inf
         self.max_age_s = _VIEW_AGES * VIEW_AGE_S
@@ -46,6 +38,6 @@ class CurrentZones:
         view = self.view()
         self._refreshed_at = time.monotonic()
         self.max_age_s = _VIEW_AGES * view.max_age_s
-        if zones := sum_zones(view, self._full_load, expected_viewers(self._near_events(), view)):
+        if zones := sum_zones(view, self.config.full_load, expected_viewers(self.near_events(), view)):
             self._choice = ZoneChoice(zones)
         return self._choice
