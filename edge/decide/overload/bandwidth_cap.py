@@ -91,6 +91,7 @@ class BandwidthCap:
         """Begin, change or end the cap, and find how many viewers fit."""
         self._estimate_wanted(use, now - self._updated_at)
         self._updated_at = now
+        # If the bandwidth is unknown, it is taken to be just enough for the configured number of viewers.
         budget_kbps = self._bandwidth_kbps or self._wanted_kbps * use.capacity
         self.load = self._wanted_kbps * use.viewers / budget_kbps if budget_kbps else 0.0
         if budget_kbps and use.may_cap:
@@ -129,13 +130,14 @@ class BandwidthCap:
     def _least_kbps(self, now: float) -> float:
         """The bandwidth that each viewer needs at least.
 
-        Playlists state peak bitrates, and some players follow no cap. So it is measured once the cap is at its floor.
-        The reserves stay: on a full link each viewer gets less, which must not look like room for more of them.
+        At first that is the bitrate of the lowest rendition. But playlists state peak bitrates, and some players follow
+        no cap. So once the cap has been at its floor for long enough, it is what viewers really get.
         """
         dwells_at_floor = (now - self._above_floor_at) / self._config.dwell_s
-        has_followed = self._viewer_kbps < self._lowest_kbps
-        is_measured = dwells_at_floor >= (1 if has_followed else _FOLLOW_DWELLS)
+        have_players_followed = self._viewer_kbps < self._lowest_kbps
+        is_measured = dwells_at_floor >= (1 if have_players_followed else _FOLLOW_DWELLS)
         media_kbps = max(self._viewer_kbps, self._lowest_kbps / 2) if is_measured else self._lowest_kbps
+        # With the reserves. On a full link each viewer gets less, which must not look like room for more of them.
         kbps = (media_kbps + _REQUESTS_KBPS) / LINK_MEDIA
         return kbps if self._follows_ladder else max(kbps, self._config.ladder_kbps)
 
@@ -167,23 +169,28 @@ class BandwidthCap:
         return _WANTED_FALL_BUSY_S if used >= LINK_IDLE or is_rush else _WANTED_FALL_S
 
     def _update_cap(self, use: LinkUse, budget_kbps: float, now: float) -> None:
-        """Begin the cap at once if the link is far too full, and else once it has been too full for `smoothing_s`."""
+        """Begin the cap at once if the link is far too full, and else once it has been too full for `smoothing_s`.
+
+        `self.load` is the share of the link that viewers want, and `used` is the share that they get.
+        """
         config = self._config
         used = self._present_kbps / budget_kbps
         share_kbps = budget_kbps / max(1, use.viewers * use.growth)
-        full = config.load_full * (_EARLY_AT if use.growth > 1 else 1)
+        is_growing = use.growth > 1
+        full_load = config.load_full * _EARLY_AT if is_growing else config.load_full
         is_busy = max(self._present_kbps, use.kbps) >= LINK_IDLE * budget_kbps
-        is_far_over = is_busy and self.load >= _STEP * config.load_full
-        will_be_over = use.growth > 1 and min(used, self.load) * use.growth >= full
-        # Players that absorb a small shortage lose less than with a cap, which costs all of them a rendition.
-        is_over = is_far_over or will_be_over or (self.load >= config.load_full and used >= LINK_ROOM)
-        self._fitted_at = min(self._fitted_at, now) if is_over else now
-        if self.load * use.growth >= _ENDS_AT * full:
+        is_far_too_full = is_busy and self.load >= _STEP * config.load_full
+        # While the link has room, players absorb a small shortage. A cap would cost all of them a rendition.
+        is_too_full = self.load >= config.load_full and used >= LINK_ROOM
+        will_be_too_full = is_growing and min(used, self.load) * use.growth >= full_load
+        fits = not (is_far_too_full or is_too_full or will_be_too_full)
+        self._fitted_at = now if fits else min(self._fitted_at, now)
+        if self.load * use.growth >= _ENDS_AT * full_load:
             self._needed_at = now
         if self.kbps is not None:
             self._adjust_factor(used, share_kbps, now)
             self._follow_or_end(self.kbps, share_kbps, now)
-        elif is_far_over or now - self._fitted_at >= config.smoothing_s:
+        elif is_far_too_full or now - self._fitted_at >= config.smoothing_s:
             self._above_floor_at = now
             self._changed_at = now
             self._factor = LINK_MEDIA
@@ -215,7 +222,8 @@ class BandwidthCap:
         can_fall = self._is_above_floor(self._factor * share_kbps)
         # Near the floor, a rise that fails would stall viewers: they have no lower rendition to make room with.
         can_rise = self._is_above_floor(LINK_MEDIA * share_kbps) or used < LINK_IDLE
-        if used > LINK_CONGESTED and can_fall and dwells >= (1 if self._was_raised else _FOLLOW_DWELLS):
+        dwells_before_fall = 1 if self._was_raised else _FOLLOW_DWELLS  # a failed rise is taken back sooner
+        if used > LINK_CONGESTED and can_fall and dwells >= dwells_before_fall:
             self._factor /= _STEP
             self._changed_at = now
             if self._was_raised:

@@ -37,23 +37,26 @@ class Offer(NamedTuple):
     zone: str = ""  # of the viewer; empty if it has no nodes
 
     def capacity(self, load: Load, zone: str = "", *, has_arrived: bool = False) -> int:
-        """That of a node in a zone. A viewer who `has_arrived` there is not moved again for a small gain."""
+        """For how many viewers a node in `zone` has room: bandwidth / `kbps`, between its two reported capacities.
+
+        Viewers of other zones get less. But one who `has_arrived` there is not moved again for a small gain.
+        """
         if load.capacity_max <= load.capacity:
             return load.capacity
         viewers = max(load.capacity, load.bandwidth_kbps / self.kbps) if self.kbps else math.inf
         viewers_max: float = min(load.capacity_max, _LADDER_MAX * load.capacity)
         if self.zone and self.zone != zone:
-            viewers *= 1 if has_arrived else _OVERFLOW_ROOM
+            if not has_arrived:
+                viewers *= _OVERFLOW_ROOM
             viewers_max *= _OVERFLOW_MAX
         return round(min(viewers, viewers_max))
 
     def applied_to(self, node: NodeView) -> NodeView:
         """A node as if it had reported that capacity."""
-        report = node.load
-        if (
-            report is None
-            or (capacity := self.capacity(report.value, node.member.zone)) == report.value.capacity
-        ):
+        if (report := node.load) is None:
+            return node
+        capacity = self.capacity(report.value, node.member.zone)
+        if capacity == report.value.capacity:
             return node
         load = structs.replace(report.value, capacity=capacity)
         return replace(node, load=structs.replace(report, value=load))
@@ -75,7 +78,7 @@ def fair_kbps(loads: Iterable[Load]) -> float:
         return LOWEST_KBPS
     viewers = sum(load.streams for load in usable) + 1
     kbps = sum(load.bandwidth_kbps for load in usable) / viewers / _UNEVEN
-    return _STEP ** math.floor(math.log(kbps, _STEP))
+    return _STEP ** math.floor(math.log(kbps, _STEP))  # rounded down to a power of `_STEP`
 
 
 def at_fair_share(view: ClusterView) -> ClusterView:
@@ -92,12 +95,17 @@ class Growth:
         self._history = deque[tuple[float, int]]()  # the viewers of the cluster, by time
 
     def update(self, loads: list[Load], scheduled_per_s: float, now: float) -> float:
-        """The factor. It is 1 while the cluster has room, since a full node then sends new viewers elsewhere."""
+        """The factor by which the cluster's viewers will grow in the next `_AHEAD_S`.
+
+        They are expected to gain as many as in the last `_AHEAD_S`, or as scheduled events say. The factor is 1 while
+        the cluster has room for them, since a full node then sends new viewers elsewhere.
+        """
         viewers = sum(load.streams for load in loads)
         self._history.append((now, viewers))
         while self._history[0][0] < now - _AHEAD_S:
             self._history.popleft()
-        more = max(viewers - self._history[0][1], scheduled_per_s * _AHEAD_S)
+        _, viewers_before = self._history[0]
+        more = max(viewers - viewers_before, scheduled_per_s * _AHEAD_S)
         factor = min(_GROWTH_MAX, 1 + more / max(1, viewers))
         is_filling = viewers * factor * _UNEVEN >= sum(load.capacity for load in loads)
         return factor if is_filling and factor >= _GROWTH_MIN else 1.0

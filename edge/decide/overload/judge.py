@@ -99,6 +99,7 @@ class Judge:
         self.capacity_max = self.capacity
         if bandwidth.viewers_max > bandwidth.viewers:
             self.capacity_max = of_processes.within_bandwidth(bandwidth.viewers_max, REFUSING_DIGITS)
+        has_two_capacities = self.capacity_max.viewers > self.capacity.viewers
         self.load = Load(
             streams=served.viewers,
             kbps=served.kbps,
@@ -108,9 +109,7 @@ class Judge:
             lag_ms=max(step for step in _LAG_STEPS_MS if step <= lag_s * 1000),
             level=level,
             bandwidth_kbps=self._admission.kbps,
-            capacity_max=self.capacity_max.viewers
-            if self.capacity_max.viewers > self.capacity.viewers
-            else 0,
+            capacity_max=self.capacity_max.viewers if has_two_capacities else 0,
         )
         return self.load
 
@@ -119,7 +118,7 @@ class Judge:
         capacities = [Capacity(self._viewers_max, Limit.SETTING)]
         if viewers and self._by_strain:
             capacities.append(self._by_strain)
-        if viewers and lag_s >= self._admission.lag_s:
+        if viewers and lag_s >= self._admission.lag_s:  # a late node is full with the viewers that it has
             few = min(FEW_VIEWERS, int(thresholds.FEW_VIEWERS_SHARE * self._viewers_max))
             capacities.append(Capacity(max(viewers, few), Limit.LAG))
         return min(capacities, key=lambda capacity: capacity.viewers)
@@ -152,15 +151,14 @@ class MeasuredCapacity:
         work = _work(viewers, renditions)
         cost = self._measure_cost(strain.processor, viewers, work, now)
         viewers_min = max(1, viewers + FEW_VIEWERS - work)  # the work of `FEW_VIEWERS` always fits
-        processor_min = (
+        counts_from = (
             thresholds.PROCESSOR_COUNTS_UNTIL if self._estimate else thresholds.PROCESSOR_COUNTS_FROM
         )
-        if cost and self._processor >= processor_min:
+        if cost and self._processor >= counts_from:
             work_max = PROCESSOR_FULL / cost
-            with_more = viewers + work_max - work  # further viewers may watch the present renditions
-            with_fewer = (
-                viewers * work_max / work
-            )  # viewers who leave take their share of the renditions along
+            # Further viewers may watch the present renditions. Those who leave take their share of renditions along.
+            with_more = viewers + work_max - work
+            with_fewer = viewers * work_max / work
             estimate = max(viewers_min, with_more, with_fewer)
             if abs(estimate - self._estimate) > _CHANGE_MIN * estimate:
                 self._estimate = _round_down(estimate, 2)
@@ -178,9 +176,8 @@ class MeasuredCapacity:
         elapsed_s = now - self._last_at
         self._processor = smooth(self._processor, processor, elapsed_s, _CAPACITY_SMOOTHING_S)
         is_steady = abs(viewers - self._last_viewers) <= _STEADY * viewers
-        can_measure = (
-            is_steady and self._was_steady
-        )  # twice, since the strain may be a second older than the count
+        # Steady twice in a row, since the strain may be a second older than the count.
+        can_measure = is_steady and self._was_steady
         self._last_viewers = viewers
         self._last_at = now
         self._was_steady = is_steady

@@ -73,14 +73,10 @@ class Transition:
     @property
     def text(self) -> str:
         """One line for logs and events."""
-        old = self.before
-        new = self.after
-        modes = (
-            f"remains in {new.mode.value} mode"
-            if old.mode is new.mode
-            else f"{old.mode.value} to {new.mode.value}"
-        )
-        return f"monsoon mode: {modes}, level {new.level}: {self.reason}"
+        old = self.before.mode.value
+        new = self.after.mode.value
+        modes = f"remains in {new} mode" if old == new else f"{old} to {new}"
+        return f"monsoon mode: {modes}, level {self.after.level}: {self.reason}"
 
 
 class Monsoon:
@@ -123,15 +119,13 @@ class Monsoon:
             return RequiredLevel(0, self._finder.summary())
         level = max(levels.values())
         # It is worse to be full if refused viewers have no other node, or missing objects cannot be fetched.
-        if Cause.NODE_LOAD in levels and (
-            Cause.MINORITY in levels or levels.get(Cause.FAILING_FILLS, 0) >= 2
-        ):
+        is_cut_off = Cause.MINORITY in levels or levels.get(Cause.FAILING_FILLS, 0) >= 2
+        if Cause.NODE_LOAD in levels and is_cut_off:
             level = LAST_RESORT_LEVEL
         texts = {shortage.cause: shortage.what for shortage in self.shortages}
         worst_first = sorted(levels, key=lambda cause: -levels[cause])
-        return RequiredLevel(
-            min(level, self._level_max) + 1, "; ".join(texts[cause] for cause in worst_first)
-        )
+        reason = "; ".join(texts[cause] for cause in worst_first)
+        return RequiredLevel(severity=min(level, self._level_max) + 1, reason=reason)
 
     def _advance(self, required: RequiredLevel, now: float) -> str:
         """Update `automatic`; the reason if it changed, else an empty string."""
@@ -159,8 +153,9 @@ class Monsoon:
         if required.severity > self.automatic.severity:
             if unchanged_s < RISE_DELAY_S:
                 return None
-            lasts = mode is not Mode.CLEAR and required.level >= 2
-            return State(Mode.MONSOON, required.level) if lasts else _watch_or_clear(required)
+            if mode is Mode.CLEAR or required.level < 2:  # a rise from clear goes through watch
+                return _watch_or_clear(required)
+            return State(Mode.MONSOON, required.level)
         if mode is Mode.RECOVERING:
             return _watch_or_clear(required) if unchanged_s >= self._dwell_s else None
         if mode is Mode.WATCH and lower_s >= _WATCH_DWELLS * self._dwell_s:

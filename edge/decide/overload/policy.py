@@ -115,12 +115,10 @@ def with_remedies(
 
     Those that call for a level are left out while the level cannot follow them: it is overridden, or limited to 0.
     """
-    follows_rules = config.level_max > 0 and all(
-        shortage.cause is not Cause.OVERRIDE for shortage in shortages
-    )
-    explained = (
-        _explain(shortage, policy) for shortage in shortages if follows_rules or shortage.level is None
-    )
+    is_overridden = any(shortage.cause is Cause.OVERRIDE for shortage in shortages)
+    if is_overridden or config.level_max == 0:
+        shortages = [shortage for shortage in shortages if shortage.level is None]
+    explained = (_explain(shortage, policy) for shortage in shortages)
     return [shortage for shortage in explained if shortage.remedy]
 
 
@@ -146,13 +144,11 @@ def _explain(shortage: Shortage, policy: DegradationPolicy) -> Shortage:
             if not policy.cross_zone_fills:
                 remedies.append("the origin is spared")
             remedies += _describe_refusals(policy)
-            return shortage._replace(
-                remedy="; ".join(remedies) or "no remedy is applied, whatever is measured"
-            )
+            remedy = "; ".join(remedies) or "no remedy is applied, whatever is measured"
+            return shortage._replace(remedy=remedy)
         case Cause.MINORITY:
-            return shortage._replace(
-                remedy="viewers stay on this side, and urgent messages use the backup path"
-            )
+            remedy = "viewers stay on this side, and urgent messages use the backup path"
+            return shortage._replace(remedy=remedy)
         case Cause.LOSS if shortage.level:
             return shortage._replace(remedy="none; viewers on the same network may lose packets, too")
         case Cause.BANDWIDTH if policy.cap_kbps:

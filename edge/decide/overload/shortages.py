@@ -123,9 +123,8 @@ class ShortageFinder:
             Shortage(cause, _TEXTS[cause].format(value=values[cause], lost=self._lost_share), level)
             for cause, level in levels.items()
         )
-        return sorted(
-            [*by_rules, *_reported(signals)], key=lambda shortage: list(Cause).index(shortage.cause)
-        )
+        causes = list(Cause)
+        return sorted([*by_rules, *_reported(signals)], key=lambda shortage: causes.index(shortage.cause))
 
     def summary(self) -> str:
         """The main signals in words, as the reason for a level while nothing is short."""
@@ -170,7 +169,8 @@ def _reported(signals: Signals) -> Iterator[Shortage]:
 def _outage(service: str, streams: list[str]) -> Shortage:
     """If a whole service fails, its streams are not listed, unless there is only one."""
     named = [stream for stream in streams if stream]
-    whom = _viewers_of(service, () if "" in streams and len(named) != 1 else named)
+    is_whole_service = "" in streams
+    whom = _viewers_of(service, () if is_whole_service and len(named) != 1 else named)
     remedy = "expired objects are served, other nodes are asked for copies, and nothing is prefetched from it"
     return Shortage(Cause.OUTAGE, "the origin fails", None, service, whom, remedy)
 

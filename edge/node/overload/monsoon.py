@@ -149,9 +149,9 @@ class MonsoonRunner:
         automatic = self.config.level_max if self.config.enabled else 0
         if self._override is None:
             return automatic
-        return (
-            max(automatic, self._override.level) if self._override.level else 0
-        )  # level 0 ends all remedies
+        if not self._override.level:  # an override to level 0 ends all remedies
+            return 0
+        return max(automatic, self._override.level)
 
     def _measure(self, now: float) -> Signals:
         """Let the judges of outages, links and bandwidth catch up, and collect their results with the other signals."""
@@ -173,19 +173,17 @@ class MonsoonRunner:
             lag_s=max(self.lag.lag_s, self.cache.lag_s),
             override=self._override,
         )
-        return signals.with_cluster(
-            view, max(1.0, judge.capacity_max.viewers / max(1, judge.capacity.viewers))
-        )
+        stretch = max(1.0, judge.capacity_max.viewers / max(1, judge.capacity.viewers))
+        return signals.with_cluster(view, stretch)
 
     def _update_links(self, now: float) -> list[ThinLink]:
         """Withdraw or restore renditions, and return the links that are too thin."""
         thin = []
         for service, link in sorted(self.links.states.items()):
             link.update(self.overload.ladders.has_lower, now)
-            if link.prefers_detour or link.is_short(now):
-                thin.append(
-                    ThinLink(service, link.prefers_detour, link.is_short(now), sorted(link.withdrawn))
-                )
+            is_short = link.is_short(now)
+            if link.prefers_detour or is_short:
+                thin.append(ThinLink(service, link.prefers_detour, is_short, sorted(link.withdrawn)))
         return thin
 
     def _apply(self, policy: DegradationPolicy) -> None:

@@ -78,21 +78,25 @@ class CapEnforcer:
         stored = response.stored
         cap_kbps = caps.zone_kbps
         has_caps = cap_kbps is not None or caps.has_place_caps or caps.withdrawn
-        if not (has_caps or request.received_at < self._release_until) or stored is None:
+        if stored is None or (not has_caps and request.received_at >= self._release_until):
             return
-        is_shared = request.client is Client.FRONT  # the response is stored for viewers of all providers
+        # A cache in front stores the response for viewers of all providers.
+        is_shared = request.client is Client.FRONT
         if caps.has_place_caps and not is_shared:
             cap_kbps = caps.kbps_at(self.place_of(request))
         if stored.format in PLAYLISTS:
             cap_kbps = self._below_withdrawn(request, cap_kbps)
-            target = without_directives(request.key.target)
-            is_reloaded = cap_kbps is not None and self._pacer.learn(target, stored)
-            # A cache in front has the field on playlists only, so a player would not learn that the cap has ended.
-            self._add_hint(request, response, cap_kbps if is_reloaded or not is_shared else None)
+            if cap_kbps is not None:
+                is_reloaded = self._pacer.learn(without_directives(request.key.target), stored)
+                # Behind a cache in front, only playlists have hints. Without a reload, the cap would never end.
+                if is_shared and not is_reloaded:
+                    cap_kbps = None
+            self._add_hint(request, response, cap_kbps)
             return
         if cap_kbps is not None and response.status in (200, 206) and request.key.kind is not Kind.INIT:
             response.pace = self._pacer.pace(request.key.target, stored, cap_kbps)
-        # A stored field would outlast the cap. And whether a stream has withdrawn renditions is known for playlists.
+        # A hint on a stored segment would outlast the cap. While renditions are withdrawn, it could contradict the
+        # hint on the playlist, because a segment does not tell its stream.
         if not (is_shared or caps.withdrawn):
             self._add_hint(request, response, cap_kbps)
 

@@ -60,7 +60,8 @@ class VariantIndex:
         if len(self.playlists) > PLAYLISTS_MAX:
             # One viewer can invent any number of queries, which must not displace all other playlists.
             queried = [playlist for playlist in self.playlists if "?" in playlist]
-            self._forget(queried[0] if 2 * len(queried) > PLAYLISTS_MAX else next(iter(self.playlists)))
+            oldest = next(iter(self.playlists))
+            self._forget(queried[0] if len(queried) > PLAYLISTS_MAX / 2 else oldest)
 
     def has_lower(self, target: str) -> bool:
         """Whether a media playlist is a known variant whose players have a lower video rendition to go to."""
@@ -82,21 +83,17 @@ class VariantIndex:
         """The bitrate just below the withdrawn variants of the stream that a playlist of any kind belongs to."""
         known = self.playlists.get(target)
         ladders: Collection[Ladder] = (known,) if known else self._ladders.get(target, ())
-        return min(
-            (kbps for ladder in ladders if (kbps := ladder.limit_kbps(withdrawn)) is not None), default=None
-        )
+        limits = (ladder.limit_kbps(withdrawn) for ladder in ladders)
+        return min((kbps for kbps in limits if kbps is not None), default=None)
 
     def choices_kbps(self, target: str) -> tuple[int, ...]:
         """The bitrate of a variant, then those of all that its players can change to; empty if it is not known."""
         variants = [variant for ladder in self._ladders.get(target, ()) for variant in ladder.variants]
-        own = min(
-            (variant for variant in variants if variant.uri == target),
-            key=lambda variant: variant.kbps,
-            default=None,
-        )
-        return (
-            (own.kbps, *{variant.kbps for variant in variants if variant.family == own.family}) if own else ()
-        )
+        listings = (variant for variant in variants if variant.uri == target)
+        own = min(listings, key=lambda variant: variant.kbps, default=None)
+        if own is None:
+            return ()
+        return (own.kbps, *{variant.kbps for variant in variants if variant.family == own.family})
 
     def knows(self, path: str) -> bool:
         """Whether a target is a known multivariant playlist or a variant of one."""
@@ -130,10 +127,8 @@ def read_ladder(path: str, body: bytes) -> Ladder:
     text = body.decode(errors="replace")
     playable = [variant for variant in parse_variants(text) if variant.playable][:VARIANTS_MAX]
     variants = tuple(variant._replace(uri=linked_target(path, variant.uri)) for variant in playable)
-    others = [
-        stream.uri for stream in parse_multivariant(text).streams if stream.tag == RENDITION and stream.uri
-    ]
-    targets = {variant.uri for variant in variants} | {
-        linked_target(path, uri) for uri in others[:VARIANTS_MAX]
-    }
+    streams = parse_multivariant(text).streams
+    rendition_uris = [stream.uri for stream in streams if stream.tag == RENDITION and stream.uri]
+    targets = {variant.uri for variant in variants}
+    targets |= {linked_target(path, uri) for uri in rendition_uris[:VARIANTS_MAX]}
     return Ladder(variants, frozenset(targets))

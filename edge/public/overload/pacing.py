@@ -39,6 +39,7 @@ _SMALL_BYTES = 32 * 1024  # a segment up to this size is not worth a timer
 _LATEST = 8  # segments of an HLS playlist
 _PLAYLISTS_MAX = 4096
 _RELOADED_S = 30.0
+_BYTES_PER_KBIT = 125
 
 
 class _Segment(NamedTuple):
@@ -80,14 +81,16 @@ class Pacer:
         playlist = stored.playlist
         if isinstance(playlist, MediaPlaylist) and (playlist.parts or playlist.preload_hints):
             return not playlist.ended  # low latency leaves no time for pacing
-        if (read := self._read.get(target)) and read[0] == stored.stored_at:
-            return read[1]
+        stored_at, is_reloaded = self._read.get(target, (None, False))
+        if stored_at == stored.stored_at:
+            return is_reloaded
         is_reloaded = False
         if isinstance(playlist, MediaPlaylist) and not playlist.ended:
             self._learn_hls(target, playlist, _modified_at(stored))
             is_reloaded = True
         elif isinstance(playlist, Mpd) and playlist.live and isinstance(stored.body, bytes):
-            self._learn_dash(target, mpd := read_live_mpd(stored.body))
+            mpd = read_live_mpd(stored.body)
+            self._learn_dash(target, mpd)
             is_reloaded = mpd.update_s is not None and mpd.update_s <= _RELOADED_S
         self._read.put(target, (stored.stored_at, is_reloaded))
         return is_reloaded
@@ -95,45 +98,49 @@ class Pacer:
     def pace(self, target: str, stored: StoredResponse, cap_kbps: int) -> Pace | None:
         """How slowly an object is to be sent; None: as fast as possible."""
         segment = self._segments.get(target) or self._by_template(target)
-        if segment is None or segment.listed_at - _modified_at(stored) >= _LATE_SHARE * segment.duration_s:
+        if segment is None:
             return None
-        is_above = segment.choices_kbps[0] > max(cap_kbps, min(segment.choices_kbps))
-        kbps = paced_kbps(cap_kbps, segment.choices_kbps, BELOW_NEXT if is_above else segment.next_share)
+        listed_after_s = segment.listed_at - _modified_at(stored)
+        if listed_after_s >= _LATE_SHARE * segment.duration_s:  # its players have no reserve left
+            return None
+        own_kbps = segment.choices_kbps[0]
+        is_above_cap = own_kbps > max(cap_kbps, min(segment.choices_kbps))  # the lowest is always allowed
+        kbps = paced_kbps(cap_kbps, segment.choices_kbps, BELOW_NEXT if is_above_cap else segment.next_share)
         if kbps is None:
             return None
         size_bytes = len(stored.body)
         if isinstance(stored.body, Body) and stored.body.size is None:  # it still arrives, in chunks
-            size_bytes = round(segment.choices_kbps[0] * 125 * segment.duration_s)
+            size_bytes = round(own_kbps * _BYTES_PER_KBIT * segment.duration_s)
         if size_bytes <= _SMALL_BYTES:
             return None
-        duration_s = min(size_bytes / 125 / kbps, segment.share * segment.duration_s)
-        pause_s = _LONG_PAUSE_SHARE * segment.duration_s if is_above and segment.may_pause else _PAUSE_S
+        duration_s = min(size_bytes / _BYTES_PER_KBIT / kbps, segment.share * segment.duration_s)
+        pause_s = _LONG_PAUSE_SHARE * segment.duration_s if is_above_cap and segment.may_pause else _PAUSE_S
         return Pace(size_bytes, duration_s, min(pause_s, duration_s))
 
     def _learn_hls(self, target: str, playlist: MediaPlaylist, modified_at: float) -> None:
+        """Note the latest segments of a media playlist, except those that come in parts or as byte ranges."""
         if not (choices_kbps := self._ladders.choices_kbps(target)):
             return
         latest = playlist.segments[-_LATEST:]
-        for number, listed in enumerate(latest, playlist.end[0] - len(latest)):
+        next_number, _ = playlist.end
+        for number, listed in enumerate(latest, next_number - len(latest)):
             if listed.duration_s and not (listed.byte_range or listed.parts):
+                segment_target = linked_target(target, listed.uri)
+                known = self._segments.get(segment_target)
+                listed_at = known.listed_at if known else modified_at
+                may_pause = number % _LONG_PAUSE_EVERY == 0
                 segment = _Segment(
-                    listed.duration_s, HLS_SHARE, choices_kbps, number % _LONG_PAUSE_EVERY == 0, _UP_TO_NEXT
+                    listed.duration_s, HLS_SHARE, choices_kbps, may_pause, _UP_TO_NEXT, listed_at
                 )
-                known = self._segments.get(linked := linked_target(target, listed.uri))
-                self._segments.put(
-                    linked, segment._replace(listed_at=known.listed_at if known else modified_at)
-                )
+                self._segments.put(segment_target, segment)
 
     def _learn_dash(self, target: str, mpd: LiveMpd) -> None:
-        # If two periods have the same template, the shorter duration is noted last.
-        for representation in sorted(
-            mpd.representations, key=lambda representation: -representation.segment_s
-        ):
-            share = 0.0 if representation.is_late else DASH_SHARE
-            self._segments.put(
-                linked_target(target, representation.template),
-                _Segment(representation.segment_s, share, representation.choices_kbps),
-            )
+        """Note the segments of an MPD by their templates. If two periods share one, the shorter duration counts."""
+        longest_first = sorted(mpd.representations, key=lambda representation: -representation.segment_s)
+        for representation in longest_first:
+            share = 0.0 if representation.is_late else DASH_SHARE  # a late one is not slowed down
+            segment = _Segment(representation.segment_s, share, representation.choices_kbps)
+            self._segments.put(linked_target(target, representation.template), segment)
 
     def _by_template(self, target: str) -> _Segment | None:
         return next(filter(None, map(self._segments.get, templates_of(target))), None)

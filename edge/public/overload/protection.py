@@ -74,9 +74,8 @@ class Overload:
         growth = self._growth.update(loads, scheduled_per_s, now) if self.config.admission.kbps else 1.0
         load = self.judge.load
         self.judge.bandwidth.set_renditions(*self.session_bitrates.mean_kbps())
-        self.judge.bandwidth.update(
-            LinkUse(load.streams, load.kbps, self.config.node.capacity, growth, may_cap), now
-        )
+        use = LinkUse(load.streams, load.kbps, self.config.node.capacity, growth, may_cap)
+        self.judge.bandwidth.update(use, now)
 
     def warn_if_full(self) -> None:
         """Tell the operator if something else than `node.capacity` has made the node full."""
@@ -94,9 +93,10 @@ class Overload:
         viewers = self.traffic.viewer_count(time.monotonic())
         if self.judge.capacity_max.limit is not Limit.SETTING or not 0 < capacity <= viewers:
             return
-        advice = "to lower bitrates first, set admission.kbps, and node.capacity for the lowest rendition"
         if self.config.admission.kbps:
             advice = "admission.kbps has room for more, so set it for the lowest rendition"
+        else:
+            advice = "to lower bitrates first, set admission.kbps, and node.capacity for the lowest rendition"
         self._warn(f"viewers are refused because node.capacity is {capacity}; {advice}")
 
     def _warn(self, text: str) -> None:

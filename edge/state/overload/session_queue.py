@@ -37,7 +37,8 @@ class SessionQueue:
         """Whether it is full for a session that arrives now; counts it if so."""
         bucket = self._bucket
         is_full = bucket is not None and (not bucket.rate or bucket.wait_s(now) > WAIT_MAX_S)
-        self._turned_away += is_full
+        if is_full:
+            self._turned_away += 1
         return is_full
 
     def enter(self, now: float) -> float:

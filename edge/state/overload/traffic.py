@@ -50,7 +50,7 @@ class HotSegments:
             if len(self._sums) >= 2 * self._capacity:
                 self._shrink(now)
             requests = self._sums[path] = DecayingSum()
-            requests.add(self._floor.rate(now) * RATE_TAU_S, now)
+            requests.add(self._floor.rate(now) * RATE_TAU_S, now)  # the highest rate that was removed
             if self._needs_clients or "?" in path:
                 self._few_clients[path] = set()
         requests.add(float(count), now)
@@ -65,6 +65,7 @@ class HotSegments:
 
         Paths whose last request was before the time `since` are left out.
         """
+        # The rates are negated, so that the highest sorts first, and equal ones sort by path.
         rates = [
             (-self._sums[path].rate(now), path)
             for path in self._candidates
@@ -238,6 +239,7 @@ class Traffic:
         return Demand(streams, self._rewinds.top(now))
 
     def _add_segment(self, segment: str, now: float, count: int, clients: Iterable[str]) -> None:
+        """Count requests for a segment among the top segments, and among the rewinds if it is one."""
         if len(segment.encode()) > PATH_MAX_BYTES:
             return
         self._segments.add(segment, now, count, clients)
