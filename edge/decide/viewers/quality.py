@@ -71,7 +71,7 @@ def place_stats(view: ClusterView, now: float) -> dict[ZoneIsp, PlaceStats]:
         for report in of_node.value:
             reports.setdefault((report.zone, report.isp), []).append(report)
         for health in of_node.health.places:
-            for isp in dict.fromkeys(("", health.isp)):
+            for isp in ("", health.isp) if health.isp else ("",):  # "" stands for the whole zone
                 viewers[health.zone, isp] += health.viewers
                 stalled[health.zone, isp] += health.late + health.recovered
     return {
@@ -84,9 +84,9 @@ def propose(previous: CapProposal, stats: PlaceStats | None, policy: CapPolicy, 
     if stats is None or stats.stalls <= policy.stalls_low or stats.stalled_viewers < STALLED_SHARE_MIN:
         return _raise_cap(previous, policy, now)
     unchanged = previous._replace(good_since=None)
-    if stats.stalls < policy.stalls_high or 0 < AMPLE * stats.kbps <= stats.reach_kbps:
-        return unchanged
-    if now - previous.changed_at < SETTLE_S and previous.cap_kbps:
+    has_ample_throughput = 0 < AMPLE * stats.kbps <= stats.reach_kbps  # then a cap would not help
+    is_settling = previous.cap_kbps != NO_CAP and now - previous.changed_at < SETTLE_S
+    if stats.stalls < policy.stalls_high or has_ample_throughput or is_settling:
         return unchanged
     cap_kbps = _lower_cap(previous.cap_kbps, stats, policy.ladder_kbps)
     if cap_kbps == previous.cap_kbps:
@@ -113,11 +113,7 @@ def agreed_caps(view: ClusterView, now: float) -> dict[ZoneIsp, AgreedCap]:
 
 
 class CapAgreement:
-    """The proposals of one node, and the caps in effect.
-
-    Args:
-        policy: when to change a cap.
-    """
+    """The proposals of one node, and the caps in effect."""
 
     def __init__(self, policy: CapPolicy) -> None:
         self._policy = policy
@@ -134,10 +130,12 @@ class CapAgreement:
         previous, self.proposals = self.proposals, {}
         for report in own:
             place = (report.zone, report.isp)
-            proposal = propose(previous.get(place, CapProposal()), self.stats.get(place), self._policy, now)
-            self.proposals[place] = (
-                CapProposal(reason="viewers are rerouted instead") if place in moved else proposal
-            )
+            if place in moved:
+                proposal = CapProposal(reason="viewers are rerouted instead")
+            else:
+                before = previous.get(place, CapProposal())
+                proposal = propose(before, self.stats.get(place), self._policy, now)
+            self.proposals[place] = proposal
         return tuple(
             replace(report, cap_kbps=self.proposals[report.zone, report.isp].cap_kbps) for report in own
         )
@@ -159,8 +157,9 @@ class CapAgreement:
         if cap is None:
             return "too few players report from there"
         proposal = self.proposals.get(place)
-        is_own = proposal is not None and proposal.cap_kbps == (cap.kbps or NO_CAP)
-        return proposal.reason if proposal and is_own else "agreed by other nodes"
+        if proposal and proposal.cap_kbps == (cap.kbps or NO_CAP):
+            return proposal.reason
+        return "agreed by other nodes"
 
 
 def _fresh_reports(view: ClusterView, now: float) -> Iterable[Report[Quality]]:
@@ -196,11 +195,9 @@ def _weighted_median(values: list[tuple[int, int]]) -> float:
 
 def _lower_cap(cap_kbps: int, stats: PlaceStats, ladder_kbps: tuple[int, ...]) -> int:
     """The highest bitrate that the throughput allows, below the current cap and below what players watch."""
-    bounds = [float(cap_kbps)] if cap_kbps else []
-    bounds += [stats.kbps] if stats.kbps else []
-    lower = [kbps for kbps in ladder_kbps if all(kbps < bound for bound in bounds)]
-    if not bounds:
-        lower = list(ladder_kbps[:-1])
+    bounds = [kbps for kbps in (cap_kbps, stats.kbps) if kbps]
+    # If neither is known, players are taken to watch the highest bitrate.
+    lower = [kbps for kbps in ladder_kbps if kbps < min(bounds)] if bounds else list(ladder_kbps[:-1])
     if stats.reach_kbps:
         lower = [kbps for kbps in lower if kbps <= HEADROOM * stats.reach_kbps]
     return lower[-1] if lower else ladder_kbps[0]
@@ -212,5 +209,5 @@ def _raise_cap(previous: CapProposal, policy: CapPolicy, now: float) -> CapPropo
     if not previous.cap_kbps or now - good_since < policy.hold_s:
         return previous._replace(good_since=good_since)
     higher = [kbps for kbps in policy.ladder_kbps if kbps > previous.cap_kbps]
-    cap_kbps = higher[0] if len(higher) > 1 else NO_CAP
+    cap_kbps = higher[0] if len(higher) > 1 else NO_CAP  # a cap at the highest bitrate would limit nothing
     return CapProposal(cap_kbps, now, now, f"good quality for {policy.hold_s:.0f} s")

@@ -37,6 +37,7 @@ from edge.decide.origins.popularity import (
 )
 from edge.decide.origins.prewarm import ReadyStreams, may_prefetch, select_rewinds
 from edge.model import Status
+from edge.net.tasks import cancel_and_wait
 from edge.node.member_queries import MemberQueries
 from edge.node.orders.events import DurableEvents
 from edge.node.orders.schedule import ANNOUNCED_MAX, Schedule
@@ -117,9 +118,7 @@ class Prewarmer:
                         self._changed.clear()
         finally:
             self._running = False
-            for task in self._tasks.values():
-                task.cancel()
-            await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+            await cancel_and_wait(*self._tasks.values())
 
     def update(self) -> None:
         """Start and end jobs."""
@@ -154,18 +153,17 @@ class Prewarmer:
     async def cluster_status(self) -> dict[str, Any]:
         """As `status`. Each announcement also has `nodes`: its `Progress` at each member that it is for, or None."""
         async with self._asking:
-            answers = await self.queries.ask(
-                self.queries.others(), _QUESTION, "all", list[Progress], _ANSWER_S
-            )
+            others = self.queries.others()
+            answers = await self.queries.ask(others, _QUESTION, "all", list[Progress], _ANSWER_S)
         status = self.status()
         answers[status["self"]] = convert(status["announced"], list[Progress])
-        known = {
+        progress = {
             (name, item.path, item.zone): to_builtins(item) for name in answers for item in answers[name]
         }
         members = [node.member for node in self.view().nodes if node.member.status is not Status.LEFT]
         for entry in status["announced"]:
             names = (member.name for member in members if entry["zone"] in ("", member.zone))
-            entry["nodes"] = {name: known.get((name, entry["path"], entry["zone"])) for name in names}
+            entry["nodes"] = {name: progress.get((name, entry["path"], entry["zone"])) for name in names}
         return status
 
     async def _answer(self, _argument: str) -> list[dict[str, Any]]:
@@ -195,14 +193,15 @@ class Prewarmer:
         """Fetch the popular rewinds that are not cached here and have not just failed."""
         view = self.view()
         rewinds = popular_rewinds(view, now, self._config.prefer)
-        unused = self._jobs_by_rendition()
+        unused_jobs = self._jobs_by_rendition()
         for target in select_rewinds(rewinds, view.self_name, self._config.rate_min):
             path = self.cache.services.text_of(target)
             if not path or path in self._others or self._runner.has_failed(path) or self.backend.holds(path):
                 continue
-            jobs = unused[stream_of(path)]
+            jobs = unused_jobs[stream_of(path)]
             if self._may_be_rewound(path, streams, jobs):
-                jobs.append(job := Job(path, now + _SOON_S))
+                job = Job(path, now + _SOON_S)
+                jobs.append(job)
                 self._fetch_soon(job)
 
     def _jobs_by_rendition(self) -> defaultdict[str, list[Job]]:
@@ -214,13 +213,15 @@ class Prewarmer:
         return jobs
 
     def _may_be_rewound(self, path: str, streams: Sequence[Trend], jobs: list[Job]) -> bool:
-        """Whether viewers here may want a segment: they play its rendition, or new ones would begin with it."""
+        """Whether viewers here may want a segment. `jobs` have fetched the unused segments of its rendition."""
         if self.cache.live.is_watched(path):
             return True
+        # New viewers of a popular stream begin with a rendition that is kept fresh. They do not need the others.
         is_of_stream = any(path.startswith(f"{folder_of(stream.path)}/") for stream in streams)
         if is_of_stream and not any(job.keeps_fresh for job in jobs):
             return False
-        return sum(not (job.keeps_fresh or job.is_announced) for job in jobs) < _UNUSED_MAX
+        unused_rewinds = [job for job in jobs if not (job.keeps_fresh or job.is_announced)]
+        return len(unused_rewinds) < _UNUSED_MAX
 
     def _fetch_soon(self, job: Job) -> None:
         if len(self._others) >= _JOBS_MAX:

@@ -39,22 +39,23 @@ class OriginRegistry:
         service = fields.get("service", "")
         configured = self._configured(service)
         changes = [change for change in self.events.orders(ORIGIN_CHANGES) if change.service == service]
-        listed = {origin.name: origin for origin in change_origins(configured, changes)}
-        stored = [change for change in changes if change.action in ("add", "drain")]
+        current = {origin.name: origin for origin in change_origins(configured, changes)}
+        # Unlike `current`, this also has the configured origins that were removed, and the weights of drained ones.
         known = {origin.name: origin for origin in configured}
-        known |= {change.server.url: change.server for change in stored}
+        known |= {change.server.url: change.server for change in changes if change.action in ("add", "drain")}
+        owner = f"service {service}" if service else "section cache"
         if action != "add" and url not in known:
-            hint = f"the origins of {_describe(service)} are: {', '.join(known)}"
-            raise ConfigError(action, f"{url} is not among them", hint)
-        if action == "add" and url not in listed and len(listed) >= ORIGINS_MAX:
-            raise ConfigError("add", f"{_describe(service)} has {len(listed)} origins", "remove one first")
-        in_use = [name for name, origin in listed.items() if origin.weight]
-        if action in ("drain", "remove") and in_use == [url]:
             raise ConfigError(
-                action, f"{url} is the only origin of {_describe(service)}", "add another one first"
+                action, f"{url} is not among them", f"the origins of {owner} are: {', '.join(known)}"
             )
-        _, priority, weight, _ = known.get(url, OriginServer(url))
-        server = OriginServer(url, fields.get("priority", priority), fields.get("weight", max(1, weight)))
+        if action == "add" and url not in current and len(current) >= ORIGINS_MAX:
+            raise ConfigError("add", f"{owner} has {len(current)} origins", "remove one first")
+        in_use = [name for name, origin in current.items() if origin.weight]
+        if action in ("drain", "remove") and in_use == [url]:
+            raise ConfigError(action, f"{url} is the only origin of {owner}", "add another one first")
+        before = known.get(url, OriginServer(url))
+        priority = fields.get("priority", before.priority)
+        server = OriginServer(url, priority, fields.get("weight", max(1, before.weight)))
         return self.events.create_change(ORIGIN_CHANGES, OriginChange(service, server, action))
 
     def status(self) -> dict[str, Any]:
@@ -70,7 +71,7 @@ class OriginRegistry:
             listed.append(state | {"changed_at": change.accepted_by if change else ""})
         return {
             "self": self.events.node_name,
-            "origins": sorted(listed, key=_order),
+            "origins": sorted(listed, key=_best_first),
             "streams": self.streams.status(),
             "chosen": self.streams.chosen(),
         }
@@ -97,23 +98,18 @@ class OriginRegistry:
             raise ConfigError("service", f"no service is called {service!r}", f"known are: {known}")
         if found.origins:
             return parse_origins("", found.origins)
-        return change_origins(
-            self.default, [change for change in self.events.orders(ORIGIN_CHANGES) if not change.service]
-        )
+        # A service without origins of its own uses those of section `cache`, as operators have changed them.
+        default_changes = [change for change in self.events.orders(ORIGIN_CHANGES) if not change.service]
+        return change_origins(self.default, default_changes)
 
 
-def _order(state: dict[str, Any]) -> tuple[Any, ...]:
-    latency_ms = state["latency_ms"]
+def _best_first(state: dict[str, Any]) -> tuple[Any, ...]:
     return (
         state["service"],
         state["weight"] == 0,
         not state["up"],
         state["priority"],
         round(state["error_ratio"], 1),
-        latency_ms if latency_ms is not None else 0.0,
+        state["latency_ms"] or 0.0,
         state["url"],
     )
-
-
-def _describe(service: str) -> str:
-    return f"service {service}" if service else "section cache"

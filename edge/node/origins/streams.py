@@ -72,7 +72,9 @@ class StreamMonitor:
         for stream in [*sorted(stuck), *sorted(moves.keys() - stuck.keys())]:
             service, origins = self._service_of(stream)
             move = moves.get(stream)
-            move = move if move and move.to in origins[1:] else None
+            # A move to the usual origin, which is the first, or to a drained one does not count.
+            if move and move.to not in origins[1:]:
+                move = None
             if stream in stuck:
                 playlist, (origin, reason, since) = stuck[stream]
             elif move:
@@ -131,7 +133,8 @@ class StreamMonitor:
             if self._reported[stream] != before.get(stream):
                 self.on_event(UrgentEvent("stream", stream, _describe(state, self._streams.wall()), now))
         for stream in sorted(before.keys() - status.keys()):
-            text = "is back at its usual origin" if before[stream][1] else "is no longer stuck"
+            _, moved_to = before[stream]
+            text = "is back at its usual origin" if moved_to else "is no longer stuck"
             self.on_event(GossipEvent("stream", stream, f"stream {stream} {text}", now))
 
     def _locate(self, path: str, host: str) -> str:
@@ -148,10 +151,12 @@ class StreamMonitor:
     def _end_moves_to_drained(self) -> None:
         """End the moves to origins that are drained. Otherwise their streams would go there when the drain ends."""
         for stream, move in list(self._streams.moves()):
-            if move.to not in self._service_of(stream)[1]:
+            _, origins = self._service_of(stream)
+            if move.to not in origins:
+                ended = replace(move, to="")
                 if self._streams.moved[stream].is_own:
-                    self._announce_move(stream, replace(move, to=""))
-                self._streams.apply(stream, replace(move, to=""), 0.0, is_own=False)
+                    self._announce_move(stream, ended)
+                self._streams.apply(stream, ended, 0.0, is_own=False)
 
     def _service_of(self, stream: str) -> tuple[str, list[str]]:
         """The name of a stream's service, and its origins, the usual one first."""
@@ -199,12 +204,14 @@ class StreamMonitor:
         if choice := ORIGIN_CHOICES.read(event):
             stream = self._streams.name_of(choice.path)
             _, origins = self._service_of(stream)
-            if origins and (for_s := choice.at + MOVE_TTL_S - self.events.wall_s()) > 0:
+            for_s = choice.at + MOVE_TTL_S - self.events.wall_s()
+            if origins and for_s > 0:
                 move = Move(origins[0], "", Reason.RESTARTED, choice.path, choice.at, aligned=False)
                 self._streams.apply(stream, move, for_s, is_own=False)
 
 
 def _describe(status: dict[str, Any], now: float) -> str:
+    """An entry of `StreamMonitor.status` as a sentence for operators."""
     where = f" at {status['origin']}" if status["origin"] else ""
     state = ("has " if status["reason"] in ("ended", "restarted") else "is ") + status["reason"]
     stalled_s = max(0.0, now - status["since"])

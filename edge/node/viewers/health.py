@@ -82,16 +82,16 @@ class HealthMonitor:
             may_lose=is_leaving or now < self._ended_at + _ENDED_FOR_S,
         )
         self._note_partition(now)
-        vanished = self.unreachable.pop(self.gossip.member.name, 0)
-        told = [name for name in sorted(stuck) if len(name.encode()) <= PATH_MAX_BYTES]
+        vanished = self.unreachable.pop(self.gossip.member.name, 0)  # this node reports its own
+        stuck_names = [name for name in sorted(stuck) if len(name.encode()) <= PATH_MAX_BYTES]
         self.own = ViewerHealth(
             by_place(survey.viewers, self._place, vanished, self.viewers_min),
             dict(survey.refused),
-            tuple(told[:STUCK_STREAMS_TOLD]),
+            tuple(stuck_names[:STUCK_STREAMS_TOLD]),
             self._paths(survey, now),
             self._capped(survey),
         )
-        has_content = survey.viewers or survey.refused or vanished or told or self.own.paths
+        has_content = survey.viewers or survey.refused or vanished or stuck_names or self.own.paths
         self.gossip.set_health(self.own if has_content else NO_HEALTH, now)
 
     def cluster(self) -> ClusterHealth:
@@ -99,7 +99,8 @@ class HealthMonitor:
         sums = cluster_health(self.gossip.view(), self.unreachable, time.monotonic(), self._cut_off_until)
         if self.census.replaces_gossip:
             refused = self.census.cluster.refused
-            sums.refused = +Counter({reason: round(viewers) for reason, viewers in refused.items()})
+            rounded = Counter({reason: round(viewers) for reason, viewers in refused.items()})
+            sums.refused = +rounded  # without the zeros
         return sums
 
     @property

@@ -4,6 +4,7 @@ At most `SAMPLES_PER_S` requests per second are evaluated, so the cost does not 
 """
 
 import asyncio
+import math
 import time
 from collections.abc import Callable
 from dataclasses import KW_ONLY, dataclass
@@ -45,7 +46,7 @@ class Sampler:
     def selects_next(self, now: float) -> bool:
         """Whether the next item is selected."""
         if (second := int(now)) != self._second:
-            self.stride = max(1, -(-self._count // self.per_s))
+            self.stride = max(1, math.ceil(self._count / self.per_s))
             self._second = second
             self._count = 0
         self._count += 1
@@ -98,9 +99,8 @@ class QualityMonitor:
     def add(self, place: Place, sample: Sample) -> None:
         """Evaluate a sample of a viewer at a place."""
         now = time.monotonic()
-        if self.limiter.accepts(
-            sample.session or sample.address, sample.address, now, stalled=sample.stalled
-        ):
+        player = sample.session or sample.address
+        if self.limiter.accepts(player, sample.address, now, stalled=sample.stalled):
             self.meter.add(*self._with_defaults(place), sample, now)
 
     async def run(self) -> None:
@@ -114,12 +114,13 @@ class QualityMonitor:
         if not self.config.enabled:
             return
         agreement = self.agreement
-        elsewhere = round(1000 * (1 - self.share()))
-        own = tuple(replace(place, elsewhere=elsewhere) for place in self.meter.summary(now))
-        self.node.set_quality(agreement.propose(own, self.node.view(), now, moved_places(self.reroutes)), now)
-        for place, kbps, reason in agreement.apply_agreed(self.node.view(), now):
+        elsewhere = round(1000 * (1 - self.share()))  # per mille of the sessions, which count at other nodes
+        measured = tuple(replace(place, elsewhere=elsewhere) for place in self.meter.summary(now))
+        with_proposals = agreement.propose(measured, self.node.view(), now, moved_places(self.reroutes))
+        self.node.set_quality(with_proposals, now)
+        for (zone, isp), kbps, reason in agreement.apply_agreed(self.node.view(), now):
             self.changes += 1
-            where = f"zone {place[0] or '-'}" + (f", isp {place[1]}" if place[1] else "")
+            where = f"zone {zone or '-'}" + (f", isp {isp}" if isp else "")
             change = "bitrate cap removed" if kbps is None else f"bitrate capped at {kbps} kbit/s"
             text = f"{where}: {change}: {reason}"
             self.on_event(GossipEvent("quality", self.node.member.name, text, now))
@@ -132,7 +133,7 @@ class QualityMonitor:
 
     def _place_status(self, place: ZoneIsp, seen: PlaceStats) -> dict[str, Any]:
         agreed = self.agreement.agreed.get(place)
-        standing = self.agreement.proposals.get(place)
+        proposal = self.agreement.proposals.get(place)
         return {
             "zone": place[0],
             "isp": place[1],
@@ -143,8 +144,8 @@ class QualityMonitor:
             "cap_kbps": agreed.kbps if agreed else None,
             "votes": agreed.votes if agreed else 0,
             "nodes": agreed.nodes if agreed else 0,
-            "proposed_kbps": (standing.cap_kbps or None) if standing else None,
-            "reason": standing.reason if standing else "",
+            "proposed_kbps": proposal.cap_kbps if proposal and proposal.cap_kbps else None,
+            "reason": proposal.reason if proposal else "",
         }
 
     def _is_sampled(self) -> bool:
