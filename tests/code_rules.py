@@ -12,6 +12,7 @@ from pathlib import Path
 
 FUNCTION_LINES_MAX = 70
 CORE = ("config", "decide", "gossip", "model", "state", "wire")
+SUBJECT_LAYERS = ("edge.decide.", "edge.node.", "edge.public.", "edge.state.")
 
 # Names that read a clock, the system or global randomness.
 IMPURE = re.compile(
@@ -247,6 +248,18 @@ def dead_modules(sources):
             yield source
 
 
+def names_used_twice(sources):
+    """Public classes of the subjects' layers that have the name of an earlier one, with that one's module."""
+    modules = {}
+    for source in sources:
+        if source.name.startswith(SUBJECT_LAYERS):
+            for node in source.tree.body:
+                if isinstance(node, ast.ClassDef) and not node.name.startswith("_"):
+                    first = modules.setdefault(node.name, source.name)
+                    if first != source.name:
+                        yield source, node, first
+
+
 def _imports(tree):
     for node in ast.walk(tree):
         if isinstance(node, ast.Import):
@@ -272,7 +285,10 @@ def violations(root):
         for rule in RULES:
             for line, message in rule(source):
                 yield f"{source.path}:{line}: {message}"
-    for source in dead_modules(list(read_sources(root, "edge"))):
+    product = list(read_sources(root, "edge"))
+    for source, node, first in names_used_twice(product):
+        yield f"{source.path}:{node.lineno}: {first} has a class {node.name} already"
+    for source in dead_modules(product):
         yield f"{source.path}:1: no other module imports this one"
 
 

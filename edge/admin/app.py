@@ -162,7 +162,7 @@ class AdminApi:
             app.router.add_get(path, get, allow_head=False)
         for path, accept in (
             ("/v1/events", sources.events.create_user_event),
-            ("/v1/purge", sources.events.create_purge_gently),
+            ("/v1/purge", sources.events.create_purge),
             ("/v1/monsoon", sources.monsoon.order_override),
             ("/v1/prewarm", sources.prewarm.schedule.announce),
             ("/v1/schedule", sources.schedule.add),

@@ -69,7 +69,7 @@ class PurgeMethod:
         fields = {"prefix": path.removesuffix("*")} if path.endswith("/*") else {"url": path}
         soft = request.headers.get("Fastly-Soft-Purge") == "1"
         response = await create_event_response(
-            self._events, self._events.create_purge_gently, fields | {"soft": soft}, 200
+            self._events, self._events.create_purge, fields | {"soft": soft}, 200
         )
         self._authorizer.write_audit_entry(request, PURGE_METHOD, response)
         return response

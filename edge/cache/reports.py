@@ -15,7 +15,7 @@ from edge.cache.live import LiveReport
 from edge.cache.tracks import Link
 from edge.decide.origins.choice import Health, OriginPool, OriginState
 from edge.decide.origins.link import LinkReport, LinkVerdict
-from edge.decide.origins.moves import Choice
+from edge.decide.origins.moves import OriginChoice
 from edge.decide.origins.outages import FillCounts, Stream
 from edge.decide.overload.policy import DegradationPolicy
 from edge.http.services import ServiceCounters
@@ -56,7 +56,7 @@ class OriginSnapshot:
     links: dict[str, LinkVerdict] | None  # by service; None: they are not measured
     checks: dict[OriginName, tuple[int, int]]  # health checks so far, and failed ones in a row
     healths: dict[OriginName, Health]  # of origins that have ever failed
-    choices: Sequence[Choice]
+    choices: Sequence[OriginChoice]
 
 
 def take_report(cache: NodeCache) -> CacheReport:

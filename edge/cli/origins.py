@@ -13,7 +13,7 @@ from edge.cli.examples import examples
 from edge.cli.listing import ListingGroup, has_subcommand, send_change
 from edge.cli.output import date_and_clock, make_console, plain_table, print_json
 from edge.config.origins import PRIORITY_MAX, WEIGHT_MAX
-from edge.decide.origins.stream_checks import CHECK_MAX_S, CHECKS_PATH, State, StreamChecks
+from edge.decide.origins.stream_checks import CHECK_MAX_S, CHECKS_PATH, StateAtOrigin, StreamChecks
 from edge.net.text import printable
 
 _PATH = "/v1/origins"
@@ -201,7 +201,7 @@ def _print_checks(checks: StreamChecks) -> None:
         first = [stream_check.stream, _NOTICED[stream_check.noticed]]
         for number, at in enumerate(stream_check.origins):
             role = "backup" if number else "in use" if len(stream_check.origins) > 1 else "no backup"
-            state = Text(at.state, "green" if at.state is State.LIVE else "red")
+            state = Text(at.state, "green" if at.state is StateAtOrigin.LIVE else "red")
             table.add_row(*(["", ""] if number else first), at.url, role, state, _ALIGNED[at.aligned])
     make_console().print(table)
     for stream_check in checks.streams:

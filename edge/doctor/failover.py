@@ -10,7 +10,7 @@ from edge.decide.origins.stream_checks import (
     CHECKS_PATH,
     MEANINGS,
     AtOrigin,
-    State,
+    StateAtOrigin,
     StreamChecks,
 )
 from edge.doctor.members import AdminError, Member, fetch_json
@@ -119,7 +119,7 @@ async def check_encoders(
         report.add("note", "encoders", f"Not checked: the admin port {error}.")
         return
     for check in checks.streams:
-        if check.origins and check.origins[0].state is State.ENDED:
+        if check.origins and check.origins[0].state is StateAtOrigin.ENDED:
             continue  # a recording
         reason = report.quote(check.reason)
         backups = check.origins[1:]
@@ -140,7 +140,7 @@ async def check_encoders(
 
 def _report_backup(report: Report, backup: AtOrigin) -> None:
     text = f"The backup {report.quote(backup.url)} {MEANINGS[backup.state]}"
-    if backup.state is not State.LIVE:
+    if backup.state is not StateAtOrigin.LIVE:
         remedy = "Check that its encoder runs, and that it publishes the same paths and accepts the same credentials."
         report.add("warning", "backup", f"{text}.", remedy)
     elif backup.aligned is False:

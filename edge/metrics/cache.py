@@ -13,7 +13,7 @@ from edge.cache.backend import Backend
 from edge.cache.base import NodeCache
 from edge.decide.orders.table import ANNOUNCEMENTS
 from edge.decide.origins.choice import OriginPool
-from edge.decide.origins.moves import Reason
+from edge.decide.origins.moves import StreamFault
 from edge.http.services import ServiceIndex
 from edge.metrics.families import counter, gauge, histogram, totals_of
 from edge.net.file_watcher import FileWatcher
@@ -219,7 +219,7 @@ def prewarm_metrics(prewarm: Prewarmer) -> Iterator[Metric]:
     )
 
 
-_MOVES = (*(reason.value for reason in Reason), "returned")
+_MOVES = (*(reason.value for reason in StreamFault), "returned")
 
 
 def stream_metrics(streams: StreamMonitor) -> Iterator[Metric]:

@@ -52,7 +52,7 @@ async def test_a_purge_is_confirmed_once_it_is_recorded(running, http, tmp_path,
     node = await running.start("pune", **disk(tmp_path))
     gate = Gate(monkeypatch, tier(node.cache)._opened.journal, "append")
     assert (await fetch(http, node.member.public + SEGMENT)).body == b"media"
-    told = await node.events.create_purge_gently({"url": SEGMENT})
+    told = await node.events.create_purge({"url": SEGMENT})
     await gate.reached()
     assert (told["reached"], len(node.cache.store.memory)) == ([], 0)  # it is applied already
     gate.open()

@@ -8,7 +8,7 @@ from aiohttp import web
 
 from cache.fake_origin import ENDED_PLAYLIST, PLAYLIST, SEGMENT, PretendOrigin, ask, edge_cache
 from edge.cache.upstream.sources import Cluster
-from edge.decide.origins.link import Segment
+from edge.decide.origins.link import ArrivingSegment
 from edge.decide.origins.placement import ORIGIN, FillSource, Order
 from edge.http_client import ClientTls
 from edge.wire.peer_auth import HEADER
@@ -97,7 +97,7 @@ async def test_recordings_wait_for_the_live_edge_and_for_each_other(cache, origi
     await until(lambda: cache.counters.streamed == 1)
     now, link = time.monotonic(), cache.remedies.links.states[""]
     for started_at in (now - 1, now):
-        link.on_late(Segment(PLAYLIST, len(BODY), 1, started_at), now)
+        link.on_late(ArrivingSegment(PLAYLIST, len(BODY), 1, started_at), now)
     viewers += [asyncio.create_task(read(cache, f"/film/{number}.m4s")) for number in (1, 2)]
     await until(lambda: len(cache.fills) == 3)
     assert (await cache.prewarm("/live/v240/8.m4s")).reason == "thin_link"

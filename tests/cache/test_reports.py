@@ -7,7 +7,7 @@ import pytest
 from cache.fake_origin import Clock, create_cache
 from edge.cache.reports import add_report, follow, origin_snapshot, take_report
 from edge.cache.settings import CacheSettings
-from edge.decide.origins.link import Segment
+from edge.decide.origins.link import ArrivingSegment
 
 
 @pytest.fixture
@@ -55,7 +55,7 @@ def test_only_the_highest_late_rendition_of_all_parts_is_withdrawn(caches):
     sums.remedies.links.set_enabled(enabled=True)
     for at in (0.0, 2.0):
         for part, playlist, size in zip(parts, ("/sd.m3u8", "/hd.m3u8"), (100_000, 900_000), strict=True):
-            part.remedies.links.state_of("").on_late(Segment(playlist, size, 2.0, at, 1.0), at + 4)
+            part.remedies.links.state_of("").on_late(ArrivingSegment(playlist, size, 2.0, at, 1.0), at + 4)
     exchange(*caches)
     sums.remedies.links.state_of("").update(lambda _: True, 6.0)
     exchange(*caches)

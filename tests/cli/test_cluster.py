@@ -7,7 +7,7 @@ from aiohttp.test_utils import TestServer
 from msgspec.json import encode
 
 from edge.cli.output import clock, date_and_clock
-from edge.decide.origins.moves import Move, Reason
+from edge.decide.origins.moves import Move, StreamFault
 from programs import run_edge
 
 TOKEN = "a long random token"
@@ -146,8 +146,8 @@ async def test_events_are_listed_by_time(ask):
 
 
 async def test_moves_of_streams_are_listed_in_words(ask, monkeypatch):
-    move = Move("http://b", "http://a", Reason.GONE, "/v.m3u8", 4.0, aligned=False)
-    back = Move("", "http://b", Reason.GONE, "/v.m3u8", 4.0, aligned=True)
+    move = Move("http://b", "http://a", StreamFault.GONE, "/v.m3u8", 4.0, aligned=False)
+    back = Move("", "http://b", StreamFault.GONE, "/v.m3u8", 4.0, aligned=True)
     cases = [
         (
             "override",

@@ -93,7 +93,7 @@ async def test_more_objects_than_fit_on_the_volume(subject, origin, speed_limit)
     assert not subject.node._not_ready()  # it still accepts viewers
     assert origin.counts.total() == len(paths)
 
-    await subject.node.events.create_purge_gently({"prefix": "/"})
+    await subject.node.events.create_purge({"prefix": "/"})
     await until(lambda: not subject.node.events.to_json()[0]["missing"])
     assert subject.stored == 0
     await wait_for_space(subject, speed_limit)

@@ -80,7 +80,7 @@ async def test_soft_purged_objects_are_served_while_the_origin_is_down(subject, 
         origin.serve(path, DATA[:20_000], {"Cache-Control": "max-age=600", "ETag": '"1"'})
         await subject.get(path)
     await origin.stop()
-    told = await subject.node.events.create_purge_gently({"prefix": "/", "soft": True})
+    told = await subject.node.events.create_purge({"prefix": "/", "soft": True})
     assert told["body"] == "soft"
     await until(lambda: not subject.node.events.to_json()[0]["missing"])
     fills = origin.counts.total()

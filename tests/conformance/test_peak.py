@@ -12,7 +12,7 @@ from conformance.conftest import BACKENDS
 from conformance.peak import SETTINGS, MockAudience
 from conformance.zone import started_zone
 from edge.config import TOKEN_FIELD
-from edge.state.overload.traffic import Served
+from edge.state.overload.traffic import ServedNow
 from programs import run_edge
 from public.signing.signer import HOST, Signer
 from public.stream import HLS, MAIN, MULTIVARIANT
@@ -70,7 +70,7 @@ async def test_the_second_capacity_has_three_digits_and_needs_caps(running, enab
     overload = node.serving.overload
     overload.session_bitrates.add("10.0.0.1", (300, 3000), 0)
     report = partial(
-        overload.judge.report, Served(10, 30_000, 0), 0, level=0, is_failing=False, is_draining=False
+        overload.judge.report, ServedNow(10, 30_000, 0), 0, level=0, is_failing=False, is_draining=False
     )
     report()
     node.monsoon.update()

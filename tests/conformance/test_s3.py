@@ -71,7 +71,7 @@ async def test_keys_from_the_environment_revalidate_and_pass_checks(s3, running,
     node = await running.start("pune", cache__origins=f"{s3};bucket=media", origin__check_path="/healthz")
     viewer, [state] = Viewer(http, node.member.public), node.cache.origins.pools[""].states
     assert (await viewer.get("/out/7.m4s")).body == b"media"
-    await node.events.create_purge_gently({"url": "/out/7.m4s", "soft": True})
+    await node.events.create_purge({"url": "/out/7.m4s", "soft": True})
     await until(lambda: node.cache.counters.purges)
     assert "fwd-status=304" in (await viewer.get("/out/7.m4s")).cache
     assert (await viewer.get("/out")).body == b""  # SeaweedFS takes a folder for an empty object

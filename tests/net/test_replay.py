@@ -41,7 +41,7 @@ async def test_replayed_datagrams_do_not_affect_a_restarted_node(running, http):
     frames = record(pune)
     await until(lambda: len(pune.gossip.view().alive) == len(delhi.gossip.view().alive) == 2)
     assert (await fetch(http, pune.member.public + SEGMENT)).status == 200
-    await delhi.events.create_purge_gently({"url": SEGMENT})
+    await delhi.events.create_purge({"url": SEGMENT})
     await until(lambda: pune.cache.counters.purged_objects == 1)
     delhi.events.create_user_event({"key": "toss", "body": "heads"})
     await until(lambda: len(pune.events.to_json()) == 2)

@@ -172,7 +172,7 @@ async def test_purges_are_acknowledged_only_after_the_first_scan(site, running, 
     monkeypatch.setattr(Scanner, "scan", delayed_scan)
     given = {name: value for name, value in site.settings.items() if name != "node__name"}
     node = await running.start("pune", **given)
-    await node.events.create_purge_gently({"tag": "final"})
+    await node.events.create_purge({"tag": "final"})
     await asyncio.sleep(0.1)
     assert node.events.to_json()[0]["reached"] == []
     assert cached_files(site.folder)
@@ -183,7 +183,7 @@ async def test_purges_are_acknowledged_only_after_the_first_scan(site, running, 
 
 async def test_purge_is_not_repeated_after_a_restart(site, running):
     node = await site.start_node(running)
-    await node.events.create_purge_gently({"url": SEGMENT})
+    await node.events.create_purge({"url": SEGMENT})
     await until(lambda: node.backend.recorded)
     await site.get(SEGMENT)
     await running.stop("pune")
@@ -205,7 +205,7 @@ async def test_purge_reaches_a_node_that_was_down(site, running, origin):
     await site.start_node(running)
     await site.get(SEGMENT)
     await running.crash("pune")
-    await delhi.events.create_purge_gently({"tag": "final"})
+    await delhi.events.create_purge({"tag": "final"})
     assert (await site.get(SEGMENT)).cache == "hit"  # nginx alone does not know of the purge
     del running.nodes["pune"]
     await site.start_node(running)
@@ -222,7 +222,7 @@ async def test_nginx_serves_nothing_purged_while_its_files_are_scanned(
     await running.stop("pune")
     del running.nodes["pune"]
     origin.serve(SEGMENT, b"new", {"Cache-Control": "no-store"})
-    await delhi.events.create_purge_gently({"url": SEGMENT})
+    await delhi.events.create_purge({"url": SEGMENT})
     may_scan, scan = asyncio.Event(), Scanner.scan
 
     async def slow_scan(scanner):

@@ -81,7 +81,7 @@ class TestNodes:
         self, pune, start, running, statuses, ahead_s
     ):
         pune.gossip.purges.streams.records_max = 1  # so that only the table has the revocation
-        await pune.events.create_purge_gently({"urls": ["/a", "/b"]})
+        await pune.events.create_purge({"urls": ["/a", "/b"]})
         await start("agra")
         running.ahead_s["delhi"] = ahead_s
         starting = asyncio.create_task(start("delhi"))

@@ -194,7 +194,7 @@ class Observer:
         await self.delhi.revoker.order({"subscribers": ["thief"]})
         self._objects.changed = {row.folder for row in rows if row.rule.is_purged}
         for folder in self._objects.changed:
-            await self.delhi.events.create_purge_gently({"prefix": folder})
+            await self.delhi.events.create_purge({"prefix": folder})
 
     async def _enter(self, state, rows):
         """Bring the node into a state, and begin to send the rows."""

@@ -30,6 +30,13 @@ def test_program_fails_and_names_each_violation(tmp_path):
     ]
 
 
+def test_two_classes_of_the_subjects_need_two_names():
+    paths = ("edge/decide/a.py", "edge/node/b.py", "edge/player/c.py")
+    sources = [Source(Path(path), "class Place: ...\nclass _Row: ...") for path in paths]
+    found = [(source.name, node.name, first) for source, node, first in rules.names_used_twice(sources)]
+    assert found == [("edge.node.b", "Place", "edge.decide.a")]
+
+
 VIOLATIONS = [
     (rules.own_http_client, "import aiohttp\naiohttp.ClientSession()"),
     (rules.long_function, "def f():\n" + "    pass\n" * 70),
@@ -58,6 +65,8 @@ VIOLATIONS = [
 ALLOWED = [
     (rules.imports_test_file, "from aiohttp.test_utils import TestServer"),
     (rules.long_function, "def f():\n" + "    pass\n" * 69),
+    (rules.long_function, "def __init__(self):\n" + "    pass\n" * 70),
+    (rules.long_function, "def f():\n    return [\n" + "        1,\n" * 70 + "    ]"),
     (rules.impure_core, "import random\ndef f(r: random.Random):\n    return r.random()"),
     (rules.impure_core, "def f(time):\n    return time.now"),
     (rules.iterates_over_set, "for x in sorted({1, 2}): ..."),

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any, NamedTuple, Protocol
 
 from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamResponse
-from edge.decide.origins.link import FAST, LATE, SLOW, OriginLink, Segment, is_slow_start
+from edge.decide.origins.link import FAST, LATE, SLOW, ArrivingSegment, OriginLink, is_slow_start
 from edge.http.body import ArrivingBody
 
 _CHECKS = 8  # of a slow segment, within its duration
@@ -124,7 +124,7 @@ class OriginLinks:
         now = time.monotonic()
         self.state_of(name).on_segment(size, now)
         link = self._links[name]
-        segment = Segment(self.live.listed_by(fetch.key.target), size, fetch.expected.segment_s, now)
+        segment = ArrivingSegment(self.live.listed_by(fetch.key.target), size, fetch.expected.segment_s, now)
         if isinstance(body, ArrivingBody):
             link.arriving[body] = None
             body.reading.add_done_callback(lambda _: link.arriving.pop(body))
@@ -148,7 +148,7 @@ class OriginLinks:
         state: OriginLink,
         fetch: Fetch,
         response: UpstreamResponse,
-        segment: Segment,
+        segment: ArrivingSegment,
         other_way: Callable[[], OtherWay | None],
     ) -> None:
         """Estimate again and again when a segment will be complete, until it is."""
@@ -197,7 +197,7 @@ class OriginLinks:
             copy.cancel()
             state.end_race(time.monotonic(), from_origin=not way.is_origin, won=won)
 
-    async def _probe(self, state: OriginLink, fetch: Fetch, way: OtherWay, segment: Segment) -> None:
+    async def _probe(self, state: OriginLink, fetch: Fetch, way: OtherWay, segment: ArrivingSegment) -> None:
         """Fetch a segment from the origin as well, and give up as soon as that is not fast."""
         with suppress(UpstreamError):
             response = await way.fetch(fetch.within(segment.duration_s))
@@ -206,7 +206,7 @@ class OriginLinks:
             finally:
                 response.discard()
 
-    async def _judge(self, state: OriginLink, response: UpstreamResponse, segment: Segment) -> None:
+    async def _judge(self, state: OriginLink, response: UpstreamResponse, segment: ArrivingSegment) -> None:
         """End the detour if a response of the origin is fast."""
         if isinstance(body := response.body, ArrivingBody):
             await _wait_while_fast(response, body, segment.duration_s)

@@ -9,7 +9,7 @@ from typing import Any
 from edge.cache.upstream.fetch import DELIVERED, GONE, Fetch, UpstreamError, UpstreamResponse
 from edge.cache.upstream.origin import Origin
 from edge.cache.upstream.streams import REOPEN_EVERY_S, Streams
-from edge.decide.origins.moves import Reason
+from edge.decide.origins.moves import StreamFault
 from edge.decide.origins.playlist_watch import PlaylistWatch
 from edge.decide.origins.sightings import NO_SEGMENT, NewestSegment
 from edge.decide.origins.timelines import Timeline
@@ -28,7 +28,7 @@ _SEGMENT_SHARED_S = 0.75  # the same for the newest segment of an MPD
 _REOPEN_MAX_S = 0.5  # for which a fill waits
 _ANSWERS_MAX = 1024
 
-Answer = Playlist | Reason | None  # None: the origin wants credentials, or its answer tells nothing
+Answer = Playlist | StreamFault | None  # None: the origin wants credentials, or its answer tells nothing
 
 
 class _Probe(Enum):
@@ -83,7 +83,7 @@ class OwnRequests:
         response = await self._get(origin, name, target)
         if not isinstance(response, UpstreamResponse):
             return response
-        return Reason.GONE if response.status in (404, 410) else response.playlist
+        return StreamFault.GONE if response.status in (404, 410) else response.playlist
 
     async def newest_segment(self, origin: Origin, name: str, path: str) -> NewestSegment | None:
         """How far an origin has written the segments of an MPD without a timeline; None if unknown."""
@@ -103,7 +103,9 @@ class OwnRequests:
             task.cancel()
         await asyncio.gather(*self._answers.values(), return_exceptions=True)
 
-    async def _tune_in(self, origin: Origin, name: str, watch: PlaylistWatch) -> Timeline | Reason | None:
+    async def _tune_in(
+        self, origin: Origin, name: str, watch: PlaylistWatch
+    ) -> Timeline | StreamFault | None:
         """Begin at the stream's entry. If that leads nowhere, try the URL that has worked last for another viewer."""
         stream = self._streams.name_of(watch.path)
         answer = await self.playlist(origin, name, stream)
@@ -113,7 +115,7 @@ class OwnRequests:
             listed = (linked_target(stream, rendition.uri) for rendition in answer.streams if rendition.uri)
             target = next((candidate for candidate in listed if path_of(candidate) == watch.path), watch.path)
             answer = await self.playlist(origin, name, target)
-        if answer in (None, Reason.GONE) and (other := self._streams.newest_target(watch)):
+        if answer in (None, StreamFault.GONE) and (other := self._streams.newest_target(watch)):
             answer = await self.playlist(origin, name, other)
         return timeline_of(answer) if isinstance(answer, Playlist) else answer
 
@@ -151,7 +153,7 @@ class OwnRequests:
             return _Probe.DELIVERED
         return _Probe.NOT_THERE if response.status in (404, 410) else _Probe.REFUSED
 
-    async def _get(self, origin: Origin, name: str, target: str) -> UpstreamResponse | Reason | None:
+    async def _get(self, origin: Origin, name: str, target: str) -> UpstreamResponse | StreamFault | None:
         return await self._shared((name, target), _SHARED_S, lambda: self._request(origin, name, target))
 
     async def _shared[Result](
@@ -168,13 +170,13 @@ class OwnRequests:
             )
         return await asyncio.shield(task)
 
-    async def _request(self, origin: Origin, name: str, target: str) -> UpstreamResponse | Reason | None:
+    async def _request(self, origin: Origin, name: str, target: str) -> UpstreamResponse | StreamFault | None:
         if (key := self._key_at(origin, target)) is None:
             return None
         try:
             response = await origin.check(Fetch(key), name, even_if_paused=True)
         except UpstreamError:
-            return Reason.FAILING
+            return StreamFault.FAILING
         response.discard()
         return response
 

@@ -20,7 +20,7 @@ from edge.cache.upstream.fetch import (
 from edge.cache.upstream.origin import Origin
 from edge.cache.upstream.own_requests import OwnRequests
 from edge.cache.upstream.streams import Streams
-from edge.decide.origins.moves import Reason
+from edge.decide.origins.moves import StreamFault
 from edge.decide.origins.playlist_watch import PlaylistWatch, Role
 from edge.http.fields import unmodified_s
 from edge.http.keys import MEDIA, CacheKey, wanted_segment, without_directives
@@ -346,7 +346,7 @@ class _Run:
             if await self._own.reopen(self._origin, fetch, response):
                 response = await ask()
         except UpstreamError:
-            self.watch.on_problem(name, Reason.FAILING, self.clock())
+            self.watch.on_problem(name, StreamFault.FAILING, self.clock())
         else:
             response.discard()
             if isinstance(response.playlist, Mpd) and response.playlist.schedules:
@@ -388,7 +388,7 @@ class _Run:
         if is_asked and self._has_directives:
             await self._look_again(name)
         elif is_asked:
-            self.watch.on_problem(name, Reason.FAILING, self.clock())
+            self.watch.on_problem(name, StreamFault.FAILING, self.clock())
 
     async def _look_again(self, name: str) -> None:
         """A request has failed, perhaps because of its directives. Only one without them tells."""
@@ -404,6 +404,6 @@ class _Run:
             if self.watch.has_other_numbers(response.origin) and self.watch.role is not Role.AUXILIARY:
                 self._streams.on_unaligned(self._stream, response.origin)
         elif response.status in GONE and not is_about_viewer:
-            self.watch.on_problem(response.origin, Reason.GONE, self.clock())
+            self.watch.on_problem(response.origin, StreamFault.GONE, self.clock())
         if self.watch.is_overdue(self.clock()) and response.origin == self.watch.current:
             self._origin.look_up_again(response.origin)

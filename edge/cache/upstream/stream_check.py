@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 from edge.cache.upstream.origin import Origin
 from edge.cache.upstream.own_requests import Answer, OwnRequests
 from edge.cache.upstream.streams import Streams
-from edge.decide.origins.moves import Reason
-from edge.decide.origins.stream_checks import CHECK_MAX_S, MEANINGS, AtOrigin, State, StreamCheck
+from edge.decide.origins.moves import StreamFault
+from edge.decide.origins.stream_checks import CHECK_MAX_S, MEANINGS, AtOrigin, StateAtOrigin, StreamCheck
 from edge.decide.origins.timelines import PAUSE_TARGETS, Timeline, has_advanced, is_aligned
 from edge.http.keys import linked_target, path_of
 from edge.playlists.dash import Mpd
@@ -27,7 +27,7 @@ class _Visit:
     own: OwnRequests
     origin: Origin
     name: str
-    state: State = State.FAILING
+    state: StateAtOrigin = StateAtOrigin.FAILING
     targets: dict[str, str] = field(default_factory=dict)  # of its video and audio playlists, by path
     timelines: dict[str, Timeline] = field(default_factory=dict)  # by path
     shows_progress: bool = True
@@ -36,7 +36,7 @@ class _Visit:
         """Find the playlists of a stream. An origin that is slow, unlike one that is down, may be starting it."""
         began = self.origin.clock()
         answer = await self._get(stream)
-        while answer is Reason.FAILING and _POLL_S < self.origin.clock() - began < _STARTS_S:
+        while answer is StreamFault.FAILING and _POLL_S < self.origin.clock() - began < _STARTS_S:
             await asyncio.sleep(_POLL_S)
             answer = await self._get(stream)
         self.state = _state_of(answer)
@@ -46,21 +46,21 @@ class _Visit:
                 rendition.uri for rendition in answer.streams if rendition.uri and not rendition.is_auxiliary
             ]
             targets = [linked_target(stream, uri) for uri in uris]
-            self.state = State.UNPROVEN if targets else State.UNREADABLE
-        if self.state is State.UNPROVEN:
+            self.state = StateAtOrigin.UNPROVEN if targets else StateAtOrigin.UNREADABLE
+        if self.state is StateAtOrigin.UNPROVEN:
             self.targets = {path_of(target): target for target in targets}
 
     async def read(self, path: str) -> None:
         """Read one of the playlists that viewers play."""
-        if self.state is State.UNPROVEN:
+        if self.state is StateAtOrigin.UNPROVEN:
             answer = await self._get(self.targets.get(path, path))
-            self.state = State.INCOMPLETE if answer is Reason.GONE else _state_of(answer)
+            self.state = StateAtOrigin.INCOMPLETE if answer is StreamFault.GONE else _state_of(answer)
             if isinstance(answer, MediaPlaylist | Mpd):
                 self.timelines[path] = timeline_of(answer)
 
     async def wait_for_progress(self, path: str) -> None:
         """Request a playlist until it has advanced, or should have."""
-        if self.state is not State.UNPROVEN:
+        if self.state is not StateAtOrigin.UNPROVEN:
             return
         first = self.timelines[path]
         uris = set[str]()
@@ -76,15 +76,15 @@ class _Visit:
             else:
                 is_live = False
             if is_live:
-                self.state = State.LIVE
+                self.state = StateAtOrigin.LIVE
                 return
             await asyncio.sleep(_POLL_S)
         self.shows_progress = first.end is not None or bool(uris)
-        self.state = State.FROZEN if self.shows_progress else State.UNPROVEN
+        self.state = StateAtOrigin.FROZEN if self.shows_progress else StateAtOrigin.UNPROVEN
 
     def compared_with(self, used: _Visit) -> AtOrigin:
         """The result for a backup."""
-        if not (used.timelines and {self.state, used.state} <= {State.LIVE, State.UNPROVEN}):
+        if not (used.timelines and {self.state, used.state} <= {StateAtOrigin.LIVE, StateAtOrigin.UNPROVEN}):
             return AtOrigin(self.name, self.state)
         pairs = zip(self.timelines.values(), used.timelines.values(), strict=False)
         return AtOrigin(self.name, self.state, all(is_aligned(*pair) for pair in pairs))
@@ -112,14 +112,14 @@ async def check_stream(own: OwnRequests, origin: Origin, stream: str, streams: S
         return StreamCheck(
             stream, "the MPD has no timeline, and the node cannot request its segments", False, origins
         )
-    if used.state in (State.LIVE, State.FROZEN):
+    if used.state in (StateAtOrigin.LIVE, StateAtOrigin.FROZEN):
         return StreamCheck(stream, "", True, origins)
     return StreamCheck(stream, f"{used.name} {MEANINGS[used.state]}", None, origins)
 
 
-def _state_of(answer: Answer) -> State:
+def _state_of(answer: Answer) -> StateAtOrigin:
     if isinstance(answer, MediaPlaylist | Mpd):
-        return State.UNPROVEN if timeline_of(answer).is_live else State.ENDED
-    if isinstance(answer, Reason):
-        return State.MISSING if answer is Reason.GONE else State.FAILING
-    return State.UNREADABLE
+        return StateAtOrigin.UNPROVEN if timeline_of(answer).is_live else StateAtOrigin.ENDED
+    if isinstance(answer, StreamFault):
+        return StateAtOrigin.MISSING if answer is StreamFault.GONE else StateAtOrigin.FAILING
+    return StateAtOrigin.UNREADABLE

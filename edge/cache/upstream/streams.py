@@ -18,7 +18,7 @@ from edge.cache.tracks import Tracks
 from edge.cache.upstream.fetch import GONE, NO_SOURCE, Failure, Fetch, Source, UpstreamResponse
 from edge.cache.upstream.peer import is_stale_copy
 from edge.decide.origins.choice import OriginPool
-from edge.decide.origins.moves import MOVE_TTL_S, Choice, Move, Reason
+from edge.decide.origins.moves import MOVE_TTL_S, Move, OriginChoice, StreamFault
 from edge.decide.origins.playlist_watch import PlaylistWatch, Role
 from edge.decide.origins.sightings import Stuck
 from edge.http.keys import CacheKey, Kind, linked_target, path_of, wanted_segment, without_directives
@@ -83,7 +83,7 @@ class Streams:
         self._watches = BoundedDict[str, PlaylistWatch](PATTERNS_MAX)  # by target
         self._unaligned_at = BoundedDict[tuple[str, str], float](PATTERNS_MAX)  # by stream and origin
         self.moved = BoundedDict[str, Moved](PATTERNS_MAX)  # by stream
-        self.choices: Sequence[Choice] = ()  # of operators, the newest first
+        self.choices: Sequence[OriginChoice] = ()  # of operators, the newest first
         self.announce: Callable[[str, Move], None] = lambda *_: None  # tells the other nodes
         self.announce_restart: Callable[[Purge], None] = lambda _: None  # lets them revalidate, too
         self.on_moved: Callable[[str, Moved], None] = lambda *_: None  # tells other processes of this node
@@ -241,7 +241,7 @@ class Streams:
         if response.stream:
             self.on_name(key.path, response.stream)
         if is_stale_copy(response):
-            self._on_not_served(key, Reason.FAILING, self.clock())
+            self._on_not_served(key, StreamFault.FAILING, self.clock())
         elif response.playlist and not (isinstance(response.playlist, Mpd) and response.playlist.is_patch):
             timeline = timeline_of(response.playlist)
             watch = self.watch(key)
@@ -250,7 +250,7 @@ class Streams:
                 targets = (without_directives(key.target), *self._advanced.get(key.path, ()))
                 self._advanced.put(key.path, tuple(dict.fromkeys(targets))[:2])
         elif response.status in GONE:
-            self._on_not_served(key, Reason.GONE, at)
+            self._on_not_served(key, StreamFault.GONE, at)
             stream = self.name_of(key.path)
             is_listed = key.target == self._listing_of(key.path).target
             is_about_viewer = response.status in (401, 403) and key.service.forward_headers
@@ -260,11 +260,11 @@ class Streams:
     def on_failure(self, key: CacheKey, failure: Failure) -> None:
         """The fill of an object has failed."""
         if failure is Failure.NOT_YET:
-            self._on_not_served(key, Reason.FROZEN, self.clock())
+            self._on_not_served(key, StreamFault.FROZEN, self.clock())
         elif failure.is_servers_fault or failure.is_bad_content:
-            self._on_not_served(key, Reason.FAILING, self.clock())
+            self._on_not_served(key, StreamFault.FAILING, self.clock())
 
-    def choice_of(self, stream: str) -> Choice | None:
+    def choice_of(self, stream: str) -> OriginChoice | None:
         """What an operator has last chosen for a stream."""
         return next((choice for choice in self.choices if self.name_of(choice.path) == stream), None)
 
@@ -331,7 +331,7 @@ class Streams:
         found: dict[str, tuple[str, Stuck]] = {}
         for path, stuck in oldest_first:
             stream = self.name_of(path)
-            is_off_air = stuck.reason is Reason.GONE and now - stuck.since >= _OFF_AIR_S
+            is_off_air = stuck.reason is StreamFault.GONE and now - stuck.since >= _OFF_AIR_S
             if stream not in found and not is_off_air:
                 found[stream] = (path, stuck._replace(since=stuck.since + unix_offset_s))
         return found
@@ -350,7 +350,7 @@ class Streams:
         with suppress(ConfigError):  # a playlist may name anything
             self.revalidate(Purge("url", path, soft=True))
 
-    def _on_not_served(self, key: CacheKey, problem: Reason, at: float) -> None:
+    def _on_not_served(self, key: CacheKey, problem: StreamFault, at: float) -> None:
         watch = self._watches.get(without_directives(key.target))
         if watch and (not key.is_blocking_reload or watch.is_near_end(wanted_segment(key.target))):
             self.watch(key).served.on_fill(problem, at)

@@ -26,7 +26,7 @@ _PREFETCH_INTERVAL_MS = 30_000
 _NAME = re.compile(r"[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?")
 
 
-class Phase(Enum):
+class EventPhase(Enum):
     """Phase of a scheduled event. The values appear in answers of the admin port."""
 
     WAITING = "waits"
@@ -59,13 +59,13 @@ class ScheduledEvent:
         """Seconds until the start, by the cluster's clock `wall_ms`; negative after it."""
         return ((self.at_ms or 0) - wall_ms) / 1000
 
-    def phase(self, wall_ms: int, lead_s: float) -> Phase:
+    def phase(self, wall_ms: int, lead_s: float) -> EventPhase:
         """Phase at `wall_ms` of the cluster's clock, if preparations begin `lead_s` seconds before the start."""
         if self.at_ms is None or wall_ms >= self.ends_ms:
-            return Phase.OVER
+            return EventPhase.OVER
         if wall_ms >= self.at_ms:
-            return Phase.RUNNING
-        return Phase.PREPARING if wall_ms >= self.at_ms - 1000 * lead_s else Phase.WAITING
+            return EventPhase.RUNNING
+        return EventPhase.PREPARING if wall_ms >= self.at_ms - 1000 * lead_s else EventPhase.WAITING
 
     def prefetch_round(self, wall_ms: int, lead_s: float) -> int:
         """Number of the prefetch round that is due at `wall_ms`; -1 before the first one, `lead_s` before the start.

@@ -16,7 +16,7 @@ from edge.decide.orders import schedule
 from edge.decide.orders.cdn_changes import CdnChange
 from edge.decide.orders.origin_changes import Action, OriginChange, parse_url
 from edge.decide.orders.schedule import ScheduledEvent, create_announcement, validate_event
-from edge.decide.origins.moves import MOVE_TTL_S, Choice, Move, StreamMove
+from edge.decide.origins.moves import MOVE_TTL_S, Move, OriginChoice, StreamMove
 from edge.decide.overload.override import LEVEL_MAX, Override, create_override
 from edge.decide.routing.reroutes import REROUTE_TTL_S, Reroute
 from edge.gossip import forgotten
@@ -27,7 +27,7 @@ TTL_MAX_S = 7 * 86_400
 _IN_ZONE = "?zone="
 
 
-class Renewal(Enum):
+class RenewedBy(Enum):
     """Who creates an order again before it expires."""
 
     NOBODY = auto()
@@ -54,7 +54,7 @@ class OrderType[Order]:
     from_parts: Callable[[str, Any, str], Order]  # name, body, and the node that has accepted it
     to_parts: Callable[[Order], tuple[str, object]]  # name and body
     ttl_s: int = TTL_MAX_S  # unless the order brings its own lifetime
-    renewal: Renewal = Renewal.NOBODY
+    renewal: RenewedBy = RenewedBy.NOBODY
     is_stored: bool = True  # in `state.db`
     in_kubernetes: bool = False  # whether it is also saved in the ConfigMap, which many people can read
 
@@ -204,16 +204,16 @@ ORIGIN_CHANGES = OrderType(
     _OriginBody,
     _read_origin,
     _write_origin,
-    renewal=Renewal.CLUSTER,
+    renewal=RenewedBy.CLUSTER,
     in_kubernetes=True,
 )
-ORIGIN_CHOICES = OrderType[Choice](
+ORIGIN_CHOICES = OrderType[OriginChoice](
     EventKind.OVERRIDE,
     "origins/stream:",
-    Choice,
+    OriginChoice,
     lambda _path, choice, _accepted_by: choice,
     lambda choice: (choice.path, choice),
-    renewal=Renewal.CLUSTER,
+    renewal=RenewedBy.CLUSTER,
     in_kubernetes=True,
 )
 CDN_CHANGES = OrderType[CdnChange](
@@ -222,7 +222,7 @@ CDN_CHANGES = OrderType[CdnChange](
     _CdnBody,
     lambda name, body, accepted_by: CdnChange(name, body.action, body.settings, accepted_by),
     lambda change: (change.name, _CdnBody(change.action, dict(change.settings))),
-    renewal=Renewal.CLUSTER,
+    renewal=RenewedBy.CLUSTER,
     in_kubernetes=True,
 )
 SCHEDULED_EVENTS = OrderType(
@@ -231,7 +231,7 @@ SCHEDULED_EVENTS = OrderType(
     _EventBody,
     _read_event,
     _write_event,
-    renewal=Renewal.CLUSTER,
+    renewal=RenewedBy.CLUSTER,
     in_kubernetes=True,
 )
 ANNOUNCEMENTS = OrderType[ScheduledEvent](
@@ -249,7 +249,7 @@ FORGOTTEN_MEMBERS = _text_type(EventKind.OVERRIDE, forgotten.PREFIX)
 CUSTOM_EVENTS = _text_type(EventKind.USER, "", 3600)
 
 # Nodes decide these.
-MOVES = OrderType(EventKind.OVERRIDE, "stream/", Move, _read_move, _write_move, MOVE_TTL_S, Renewal.AUTHOR)
+MOVES = OrderType(EventKind.OVERRIDE, "stream/", Move, _read_move, _write_move, MOVE_TTL_S, RenewedBy.AUTHOR)
 REROUTES = OrderType[Reroute](
     EventKind.OVERRIDE,
     "reroute/",
@@ -257,7 +257,7 @@ REROUTES = OrderType[Reroute](
     lambda _place, reroute, _accepted_by: reroute,
     _write_reroute,
     REROUTE_TTL_S,
-    Renewal.AUTHOR,
+    RenewedBy.AUTHOR,
 )
 # The name is a path to revalidate, without its first slash. The body says whether that is a `url` or a `prefix`.
 RESTARTS = _text_type(EventKind.OVERRIDE, "restart/", 60)

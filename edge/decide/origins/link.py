@@ -70,7 +70,7 @@ class _Backoff:
             self.tried_at = -math.inf
 
 
-class Segment(NamedTuple):
+class ArrivingSegment(NamedTuple):
     """A live segment that arrives."""
 
     playlist: str  # target of the media playlist that lists it; empty if this node does not know it
@@ -88,7 +88,7 @@ class Segment(NamedTuple):
 class LinkReport(NamedTuple):
     """What one process has seen of a link."""
 
-    late: list[Segment]  # since its last report
+    late: list[ArrivingSegment]  # since its last report
     slow_at: float
     used_at: float
     prefers_detour: bool
@@ -116,12 +116,12 @@ class OriginLink:
         self._restores = _Backoff(2 * dwell_s)
         self._direct_until = -math.inf
         self._largest_bytes = 0  # since the last probe
-        self._late: dict[tuple[str, float], Segment] = {}  # recent ones, by playlist and start
+        self._late: dict[tuple[str, float], ArrivingSegment] = {}  # recent ones, by playlist and start
         self._withdrew_at = -math.inf
         self._late_at = -math.inf
         self._slow_at = -math.inf
         self._used_at = -math.inf
-        self._unreported = deque[Segment](maxlen=WITHDRAWN_MAX)  # late ones
+        self._unreported = deque[ArrivingSegment](maxlen=WITHDRAWN_MAX)  # late ones
         self._detours: dict[int, bool] = {}  # by process
 
     @property
@@ -172,7 +172,7 @@ class OriginLink:
         """A segment takes longer than `SLOW`."""
         self._slow_at = now
 
-    def on_late(self, segment: Segment, now: float) -> None:
+    def on_late(self, segment: ArrivingSegment, now: float) -> None:
         """Note or correct the delay of a segment. One that has begun before the last withdrawal does not count."""
         if segment.started_at < self._withdrew_at:
             return
@@ -250,7 +250,7 @@ class OriginLink:
             self._probes.factor = 1
             self._restores.factor = 1
 
-    def _withdraw(self, late: list[Segment], now: float) -> None:
+    def _withdraw(self, late: list[ArrivingSegment], now: float) -> None:
         """Withdraw the highest of the late renditions, and those with a similar bitrate."""
         self._late = {}
         if not late or len(self.withdrawn) >= WITHDRAWN_MAX:

@@ -12,7 +12,7 @@ from msgspec import Struct
 MOVE_TTL_S = 120  # the node that has moved a stream renews that while it is needed
 
 
-class Reason(StrEnum):
+class StreamFault(StrEnum):
     """What is wrong with a stream at an origin. The values are labels of metrics."""
 
     FROZEN = "frozen"  # its playlist does not advance
@@ -26,8 +26,8 @@ class Move(Struct, frozen=True):
     """Says from which origin nodes fetch a stream. Origins are named by their URLs."""
 
     to: str  # empty: the stream has returned to its usual origin
-    left: str  # empty: it follows from a `Choice`
-    reason: Reason
+    left: str  # empty: it follows from a `OriginChoice`
+    reason: StreamFault
     playlist: str  # path of the one at which it was noticed
     since: float  # when that last advanced at the origin that it has left, Unix time
     aligned: bool  # whether viewers can go on, because numbers and names are the same
@@ -48,10 +48,10 @@ class StreamMove(NamedTuple):
     @classmethod
     def decided_in(cls, zone: str, stream: str, move: Move) -> StreamMove:
         """That of a node in a zone."""
-        return cls(stream, move, zone if move.reason is Reason.FAILING else None)
+        return cls(stream, move, zone if move.reason is StreamFault.FAILING else None)
 
 
-class Choice(Struct, frozen=True):
+class OriginChoice(Struct, frozen=True):
     """The usual origin of a stream, as an operator wants it."""
 
     path: str  # of one of its playlists, inside the cluster

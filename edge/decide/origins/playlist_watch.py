@@ -23,7 +23,7 @@ from enum import Enum
 
 from msgspec.structs import replace
 
-from edge.decide.origins.moves import Move, Reason
+from edge.decide.origins.moves import Move, StreamFault
 from edge.decide.origins.sightings import NewestSegment, Output, Served, Sighting, Stuck
 from edge.decide.origins.timelines import (
     BREAK_MAX_S,
@@ -100,7 +100,7 @@ class PlaylistWatch:
         elif newest:
             self._outputs[origin] = Output(newest, now, now)
 
-    def on_problem(self, origin: str, problem: Reason, now: float) -> None:
+    def on_problem(self, origin: str, problem: StreamFault, now: float) -> None:
         """Record that an origin lacks the playlist, or fails."""
         before = self._sightings.get(origin)
         was_in_trouble = before and before.trouble and self._is_recent(before, now)
@@ -117,7 +117,7 @@ class PlaylistWatch:
         served = self.served
         timeline = self._with_usual_durations(origin, timeline, at)
         timeline = self._with_output(origin, timeline, at)
-        served.on_fill(Reason.FROZEN, at)
+        served.on_fill(StreamFault.FROZEN, at)
         is_substitute = not from_peer and origin != self.current  # it was only asked because a request failed
         if is_substitute and not (served.timeline and served.can_continue(origin, timeline, at)):
             return
@@ -136,7 +136,7 @@ class PlaylistWatch:
         """Whether an own request has confirmed or refuted its present trouble at an origin."""
         return origin in self._confirmed
 
-    def on_own_request(self, origin: str, found: Timeline | Reason | None) -> None:
+    def on_own_request(self, origin: str, found: Timeline | StreamFault | None) -> None:
         """Confirm or refute the trouble at an origin, by what a new viewer gets there. None: it was refused."""
         trouble = self._latest(origin).trouble
         seen = self._latest(origin).timeline
@@ -145,14 +145,14 @@ class PlaylistWatch:
         if found is None:
             # Nothing can be compared, so a playlist that viewers have had is believed. But not if it is gone,
             # because a session that expires looks the same.
-            is_confirmed = self.served.timeline is not None and trouble is not Reason.GONE
-        elif isinstance(found, Reason) or not found.is_live or found.is_blank:
+            is_confirmed = self.served.timeline is not None and trouble is not StreamFault.GONE
+        elif isinstance(found, StreamFault) or not found.is_live or found.is_blank:
             is_confirmed = True  # a new viewer gets nothing to play either
         elif seen and seen.lacks_segments:
             is_confirmed = True  # own requests for its segments have shown that
-        elif trouble is Reason.RESTARTED:  # a new viewer must get the same new numbers
+        elif trouble is StreamFault.RESTARTED:  # a new viewer must get the same new numbers
             is_confirmed = continues(found, self._sightings[origin].latest or _UNKNOWN, 0.0)
-        elif seen and trouble is Reason.FROZEN:  # a new viewer's playlist must end at the same segment
+        elif seen and trouble is StreamFault.FROZEN:  # a new viewer's playlist must end at the same segment
             has_same_end = found.names[-1:] == seen.names[-1:]
             is_confirmed = has_same_end and (bool(found.names) or not has_advanced(found, seen))
         else:
@@ -290,7 +290,7 @@ class PlaylistWatch:
             if move or now - at_usual.seen_at >= CHECK_MAX_S or not self.is_evidence(usual):
                 return None
             since = round(wall - now + at_usual.good_at, 1)
-            return Move(self.current, usual, reason, self.path, since, reason is not Reason.RESTARTED)
+            return Move(self.current, usual, reason, self.path, since, reason is not StreamFault.RESTARTED)
         # The usual origin is well again. Only the watch that has moved the stream lets it return.
         if not (move and is_own and move.playlist == self.path):
             return None
@@ -315,7 +315,7 @@ class PlaylistWatch:
         return self._confirmed.get(origin) is False
 
     def _leave(
-        self, reason: Reason, origins: Sequence[str], move: Move | None, now: float, wall: float
+        self, reason: StreamFault, origins: Sequence[str], move: Move | None, now: float, wall: float
     ) -> Move | None:
         """Move the stream, if the current origin has been in trouble for long enough and a backup advances."""
         if (backup := self._best_backup(origins, move, now)) is None:
@@ -328,7 +328,9 @@ class PlaylistWatch:
         ends_playback = not (aligned or has_moved) and self._timeline.is_live
         if not self._is_dead(seen, GIVE_UP_TARGETS if ends_playback else DEAD_TARGETS):
             return None
-        if reason is not Reason.FAILING and may_have_own_numbers(other.timeline or _UNKNOWN, self._timeline):
+        if reason is not StreamFault.FAILING and may_have_own_numbers(
+            other.timeline or _UNKNOWN, self._timeline
+        ):
             aligned = False  # the encoder itself has failed, so what advances is no late copy of its stream
         self._bad_at[left] = now
         self._adopt(backup, origins)
@@ -467,7 +469,7 @@ class PlaylistWatch:
         # A restarted origin has other segment numbers, which interrupts players.
         # An alternative track that is merely blank does not justify that.
         if self._is_blank_alternative:
-            backups = [seen for seen in backups if seen.problem is not Reason.RESTARTED]
+            backups = [seen for seen in backups if seen.problem is not StreamFault.RESTARTED]
         return backups
 
     def _adopt(self, origin: str, origins: Sequence[str]) -> None:
@@ -494,7 +496,7 @@ class PlaylistWatch:
             is_ahead = (
                 seen.timeline is None or seen.timeline.is_blank or other.timeline.is_after(seen.timeline)
             )
-            has_ended = other.problem is Reason.ENDED and seen.problem is not Reason.ENDED
+            has_ended = other.problem is StreamFault.ENDED and seen.problem is not StreamFault.ENDED
             if other.problem is None and other.is_live and (seen.problem or is_ahead):
                 ranks[other.origin] = 0 if other.level_checks else 1  # it goes on, at best without a lag
             elif has_ended and self._is_dead(seen) and continues(other.timeline, self._timeline, CHECK_MAX_S):

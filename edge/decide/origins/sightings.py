@@ -4,7 +4,7 @@ import math
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from edge.decide.origins.moves import Reason
+from edge.decide.origins.moves import StreamFault
 from edge.decide.origins.timelines import (
     DEAD_TARGETS,
     Timeline,
@@ -23,7 +23,7 @@ class Stuck(NamedTuple):
     """A playlist that does not advance for viewers."""
 
     origin: str
-    reason: Reason
+    reason: StreamFault
     since: float
 
 
@@ -74,9 +74,9 @@ class Served:
     origin: str = ""
     advanced_at: float = 0.0
     seen_at: float = 0.0  # of the latest fill
-    problem: Reason = Reason.FROZEN  # why the latest fill had no playlist; `FROZEN` if it had one
+    problem: StreamFault = StreamFault.FROZEN  # why the latest fill had no playlist; `FROZEN` if it had one
 
-    def on_fill(self, problem: Reason, at: float) -> None:
+    def on_fill(self, problem: StreamFault, at: float) -> None:
         """A fill has ended, with or without a playlist."""
         self.seen_at = max(at, self.seen_at)
         self.problem = problem
@@ -103,15 +103,15 @@ class Served:
         return continues(timeline, old, stalled_s)
 
     @property
-    def trouble(self) -> Reason | None:
+    def trouble(self) -> StreamFault | None:
         """What was wrong at the latest fill of a live playlist, if anything."""
         live = self.timeline
         if not (live and live.is_live):
             return None
-        if self.problem is not Reason.FROZEN:
+        if self.problem is not StreamFault.FROZEN:
             return self.problem
         is_late = self.seen_at - self.advanced_at >= live.lead_s + DEAD_TARGETS * live.target_s
-        return Reason.FROZEN if is_late else None
+        return StreamFault.FROZEN if is_late else None
 
     @property
     def late_at(self) -> float:
@@ -144,7 +144,7 @@ class Sighting:
     advanced_at: float  # when it last advanced in any way
     timeline: Timeline | None = None  # the newest
     latest: Timeline | None = None  # of the latest answer that had one, which may be outdated
-    problem: Reason | None = None  # of the latest answer, other than standing still
+    problem: StreamFault | None = None  # of the latest answer, other than standing still
     proven_at: float = math.inf  # when it was first seen to advance, since it last failed or stood still
     level_checks: int = 0  # answers in a row that were not behind what viewers have
 
@@ -157,7 +157,7 @@ class Sighting:
     @property
     def is_live(self) -> bool:
         """Whether it may advance, with whatever numbers."""
-        if self.timeline is None or self.problem not in (None, Reason.RESTARTED):
+        if self.timeline is None or self.problem not in (None, StreamFault.RESTARTED):
             return False
         return self.timeline.is_live and not self.is_standing
 
@@ -169,12 +169,12 @@ class Sighting:
     @property
     def has_nothing(self) -> bool:
         """Whether its latest answer had no playlist."""
-        return self.problem in (Reason.GONE, Reason.FAILING)
+        return self.problem in (StreamFault.GONE, StreamFault.FAILING)
 
     @property
-    def trouble(self) -> Reason | None:
+    def trouble(self) -> StreamFault | None:
         """What is wrong with it, if anything."""
-        return self.problem or (Reason.FROZEN if self.is_standing else None)
+        return self.problem or (StreamFault.FROZEN if self.is_standing else None)
 
     def on_answer(self, timeline: Timeline, served: Served, unmodified_s: float, *, is_current: bool) -> None:
         """Judge the version that the origin had at `seen_at`. `unmodified_s` is its age by its header."""
@@ -185,12 +185,12 @@ class Sighting:
         self.latest = timeline
         if self.is_standing:
             self.proven_at = math.inf
-        if not timeline.is_live and (was_live or self.problem is Reason.ENDED):
-            self.problem = Reason.ENDED
+        if not timeline.is_live and (was_live or self.problem is StreamFault.ENDED):
+            self.problem = StreamFault.ENDED
         elif served.can_continue(self.origin, timeline, self.seen_at):
             self.problem = None
         else:
-            self.problem = Reason.RESTARTED
+            self.problem = StreamFault.RESTARTED
         is_behind = served.timeline is not None and served.timeline.is_after(timeline)
         if is_current and is_behind and not self.problem:
             # Viewers have got more from a stand-in. The origin has not recovered until it has caught up.

@@ -8,7 +8,7 @@ CHECKS_PATH = "/v1/origins/check"
 CHECK_MAX_S = 22.0
 
 
-class State(StrEnum):
+class StateAtOrigin(StrEnum):
     """How a stream is at an origin."""
 
     LIVE = "live"  # it was seen to advance
@@ -22,14 +22,14 @@ class State(StrEnum):
 
 
 MEANINGS = {
-    State.LIVE: "has the stream",
-    State.UNPROVEN: "has the stream, but was not seen to advance",
-    State.FROZEN: "has the stream, but it does not advance",
-    State.ENDED: "has a stream that has ended",
-    State.MISSING: "lacks the stream",
-    State.INCOMPLETE: "lacks a rendition, or has other names",
-    State.FAILING: "fails",
-    State.UNREADABLE: "gives the node itself no playlist",
+    StateAtOrigin.LIVE: "has the stream",
+    StateAtOrigin.UNPROVEN: "has the stream, but was not seen to advance",
+    StateAtOrigin.FROZEN: "has the stream, but it does not advance",
+    StateAtOrigin.ENDED: "has a stream that has ended",
+    StateAtOrigin.MISSING: "lacks the stream",
+    StateAtOrigin.INCOMPLETE: "lacks a rendition, or has other names",
+    StateAtOrigin.FAILING: "fails",
+    StateAtOrigin.UNREADABLE: "gives the node itself no playlist",
 }
 
 
@@ -37,7 +37,7 @@ class AtOrigin(Struct, frozen=True):
     """A stream at one origin."""
 
     url: str
-    state: State
+    state: StateAtOrigin
     aligned: bool | None = None  # with the origin in use; None if unknown, and for that origin itself
 
 

@@ -14,7 +14,7 @@ from edge.decide.overload.bandwidth_cap import BandwidthCap
 from edge.decide.overload.thresholds import FEW_VIEWERS, PROCESSOR_FULL, PROCESSOR_WITH_STARTS
 from edge.model import Load
 from edge.state.overload.session_queue import Arrivals
-from edge.state.overload.traffic import Served
+from edge.state.overload.traffic import ServedNow
 from edge.state.smoothing import smooth
 
 _RENDITION_VIEWERS = 4
@@ -82,7 +82,7 @@ class Judge:
             self.session_rate.update(strain, _work(viewers, renditions), arrivals, now)
 
     def report(
-        self, served: Served, lag_s: float, *, level: int, is_failing: bool, is_draining: bool
+        self, served: ServedNow, lag_s: float, *, level: int, is_failing: bool, is_draining: bool
     ) -> Load:
         """Update the capacities, and return the load report for the cluster.
 

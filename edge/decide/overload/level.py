@@ -37,7 +37,7 @@ class Mode(Enum):
     RECOVERING = "recovering"  # the fault seems to be over: level 1
 
 
-class State(NamedTuple):
+class MonsoonState(NamedTuple):
     """Mode and degradation level."""
 
     mode: Mode
@@ -52,7 +52,7 @@ class State(NamedTuple):
 class RequiredLevel(NamedTuple):
     """The level that the shortages call for at one moment."""
 
-    severity: int  # as `State.severity`
+    severity: int  # as `MonsoonState.severity`
     reason: str
 
     @property
@@ -66,8 +66,8 @@ class Transition:
     """A change of mode or level."""
 
     at: float  # the `now` of the update that caused it
-    before: State
-    after: State
+    before: MonsoonState
+    after: MonsoonState
     reason: str
 
     @property
@@ -87,7 +87,7 @@ class Monsoon:
         self._level_max = config.level_max
         self._finder = ShortageFinder(config)
         self.shortages: list[Shortage] = []
-        self.automatic = State(Mode.CLEAR, 0)  # the state without an override
+        self.automatic = MonsoonState(Mode.CLEAR, 0)  # the state without an override
         self._changed_at = -math.inf  # last change of `automatic`
         self._lower_since: float | None = None  # since when a lower level has been enough
         self.state = self.automatic  # the state in effect
@@ -145,7 +145,7 @@ class Monsoon:
             return required.reason
         return f"conditions have been better for {better_s:.0f} s; {required.reason}"
 
-    def _next_state(self, required: RequiredLevel, now: float) -> State | None:
+    def _next_state(self, required: RequiredLevel, now: float) -> MonsoonState | None:
         """The state to change to, or None to stay."""
         mode, level = self.automatic
         unchanged_s = now - self._changed_at
@@ -155,15 +155,15 @@ class Monsoon:
                 return None
             if mode is Mode.CLEAR or required.level < 2:  # a rise from clear goes through watch
                 return _watch_or_clear(required)
-            return State(Mode.MONSOON, required.level)
+            return MonsoonState(Mode.MONSOON, required.level)
         if mode is Mode.RECOVERING:
             return _watch_or_clear(required) if unchanged_s >= self._dwell_s else None
         if mode is Mode.WATCH and lower_s >= _WATCH_DWELLS * self._dwell_s:
             return _watch_or_clear(required)
         if mode is Mode.MONSOON and required.level < 2:
-            return State(Mode.RECOVERING, 1) if lower_s >= _MONSOON_DWELLS * self._dwell_s else None
+            return MonsoonState(Mode.RECOVERING, 1) if lower_s >= _MONSOON_DWELLS * self._dwell_s else None
         if mode is Mode.MONSOON and required.level < level and lower_s >= self._dwell_s:
-            return State(Mode.MONSOON, required.level)
+            return MonsoonState(Mode.MONSOON, required.level)
         return None
 
 
@@ -188,10 +188,12 @@ def zone_levels(view: ClusterView) -> list[ZoneLevel]:
     return [ZoneLevel(zone, median_low(levels), len(levels)) for zone, levels in sorted(zones.items())]
 
 
-def state_for_level(level: int) -> State:
+def state_for_level(level: int) -> MonsoonState:
     """The state that an override to `level` forces."""
-    return State({0: Mode.CLEAR, 1: Mode.WATCH}.get(level, Mode.MONSOON), level)
+    return MonsoonState({0: Mode.CLEAR, 1: Mode.WATCH}.get(level, Mode.MONSOON), level)
 
 
-def _watch_or_clear(required: RequiredLevel) -> State:
-    return State(Mode.WATCH, min(required.level, 1)) if required.severity else State(Mode.CLEAR, 0)
+def _watch_or_clear(required: RequiredLevel) -> MonsoonState:
+    return (
+        MonsoonState(Mode.WATCH, min(required.level, 1)) if required.severity else MonsoonState(Mode.CLEAR, 0)
+    )

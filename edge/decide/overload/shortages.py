@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from edge.config import MonsoonConfig
 from edge.decide.overload.override import Override
-from edge.decide.overload.thresholds import Cause, Rule, level_rules
+from edge.decide.overload.thresholds import Cause, LevelRule, level_rules
 from edge.state.smoothing import smooth
 from edge.state.view import ClusterView, NodeView
 
@@ -103,7 +103,7 @@ class ShortageFinder:
         self._smoothing_s = config.smoothing_s
         self._rules = level_rules(config) if config.enabled else ()
         self._values = dict.fromkeys(_TEXTS, 0.0)  # the smoothed signals
-        self._met: list[Rule] = []
+        self._met: list[LevelRule] = []
         self._lost_share = 0.0  # in the latest partition
         self._updated_at: float | None = None
 
@@ -134,7 +134,7 @@ class ShortageFinder:
             f"the zone is at {values[Cause.ZONE_LOAD]:.0%} of its capacity"
         )
 
-    def _threshold(self, rule: Rule) -> float:
+    def _threshold(self, rule: LevelRule) -> float:
         return rule.leave if rule in self._met else rule.enter
 
 

@@ -77,7 +77,7 @@ class Cause(StrEnum):
     LAG = "processor"
 
 
-class Rule(NamedTuple):
+class LevelRule(NamedTuple):
     """A shortage that calls for a level. It begins when its smoothed signal reaches `enter`, and ends below `leave`."""
 
     cause: Cause
@@ -86,7 +86,7 @@ class Rule(NamedTuple):
     leave: float
 
 
-def level_rules(config: MonsoonConfig) -> tuple[Rule, ...]:
+def level_rules(config: MonsoonConfig) -> tuple[LevelRule, ...]:
     """The rules for the levels of monsoon mode. Those of one cause are in order of level.
 
     A signal that is either true or false is smoothed as 1 and 0. It reaches 0.5 after 0.7 times `smoothing_s`.
@@ -96,22 +96,22 @@ def level_rules(config: MonsoonConfig) -> tuple[Rule, ...]:
     lag_s = config.lag_high_s
     return (
         # The larger side of a partition has all that it needs. The smaller one must be sure before it acts.
-        Rule(Cause.CUT, 0, 0.5, 0.1),
-        Rule(Cause.MINORITY, 2, 0.85, 0.2),
+        LevelRule(Cause.CUT, 0, 0.5, 0.1),
+        LevelRule(Cause.MINORITY, 2, 0.85, 0.2),
         # Loss is measured from some thirty probes. At low rates, chance alone halves and doubles it.
-        Rule(Cause.LOSS, 0, loss / 2, loss / 8),
-        Rule(Cause.LOSS, 1, loss, loss / 2),
+        LevelRule(Cause.LOSS, 0, loss / 2, loss / 8),
+        LevelRule(Cause.LOSS, 1, loss, loss / 2),
         # Some failed fills are worth watching. With many, viewers get nothing new.
-        Rule(Cause.FAILING_FILLS, 0, failures / 5, failures / 10),
-        Rule(Cause.FAILING_FILLS, 2, failures, failures / 2),
+        LevelRule(Cause.FAILING_FILLS, 0, failures / 5, failures / 10),
+        LevelRule(Cause.FAILING_FILLS, 2, failures, failures / 2),
         # These two have their own remedies. The level only tells other nodes and operators that one applies.
-        Rule(Cause.ANY_LINK, 2, 0.5, 0.2),
-        Rule(Cause.CAPPED, 1, 0.5, 0.2),
+        LevelRule(Cause.ANY_LINK, 2, 0.5, 0.2),
+        LevelRule(Cause.CAPPED, 1, 0.5, 0.2),
         # Loads change slowly, so a small gap between beginning and end keeps them from flapping.
-        Rule(Cause.ZONE_LOAD, 1, config.load_high, config.load_high * 0.9),
-        Rule(Cause.NODE_LOAD, RESTRICTED_LEVEL, config.load_full, config.load_full * 0.9),
+        LevelRule(Cause.ZONE_LOAD, 1, config.load_high, config.load_high * 0.9),
+        LevelRule(Cause.NODE_LOAD, RESTRICTED_LEVEL, config.load_full, config.load_full * 0.9),
         # Lag delays all answers of a node, so other nodes should send it fewer viewers, and then none.
-        Rule(Cause.LAG, 0, lag_s / 4, lag_s / 8),
-        Rule(Cause.LAG, RESTRICTED_LEVEL, lag_s, lag_s / 2),
-        Rule(Cause.LAG, LAST_RESORT_LEVEL, 2 * lag_s, lag_s),
+        LevelRule(Cause.LAG, 0, lag_s / 4, lag_s / 8),
+        LevelRule(Cause.LAG, RESTRICTED_LEVEL, lag_s, lag_s / 2),
+        LevelRule(Cause.LAG, LAST_RESORT_LEVEL, 2 * lag_s, lag_s),
     )

@@ -56,7 +56,7 @@ _CDNS_MAX = 128
 Position = tuple[int, int]  # stream and number of a purge
 
 
-class Outcome(NamedTuple):
+class CdnPurgeResult(NamedTuple):
     """The body of a record about consecutive purges of one stream."""
 
     stream: int
@@ -65,7 +65,7 @@ class Outcome(NamedTuple):
     outcome: str
     problem: str
 
-    def continues(self, previous: Outcome) -> bool:
+    def continues(self, previous: CdnPurgeResult) -> bool:
         """Whether it has the same result as `previous`, and is about the purges right after those."""
         has_same_result = (self.outcome, self.problem) == (previous.outcome, previous.problem)
         return has_same_result and self.stream == previous.stream and self.first == previous.last + 1
@@ -78,7 +78,7 @@ class _Queue:
     # Each purge with the time since when this node knows it; the next one first.
     pending: OrderedDict[Position, tuple[PurgeRecord, float]] = field(default_factory=OrderedDict)
     # An outcome may arrive before its purge, because the two may be in different streams.
-    finished: BoundedDict[Position, Outcome] = field(default_factory=lambda: BoundedDict(RECORDS_MAX))
+    finished: BoundedDict[Position, CdnPurgeResult] = field(default_factory=lambda: BoundedDict(RECORDS_MAX))
     failures: int = 0  # rounds of requests without a success, in a row
     problem: str = ""  # of the last one
     not_before: float = 0.0
@@ -149,7 +149,7 @@ class CdnPurges:
                 self._add(name, record)
             if record.key.startswith(CDN_OUTCOME):
                 with suppress(msgspec.DecodeError):  # it may need a newer version
-                    outcome = msgspec.json.decode(record.body, type=Outcome)
+                    outcome = msgspec.json.decode(record.body, type=CdnPurgeResult)
                     self._finish(record.key.removeprefix(CDN_OUTCOME), outcome)
 
     async def run(self) -> None:
@@ -190,11 +190,11 @@ class CdnPurges:
         if len(queue.pending) > PENDING_MAX:
             (stream, number), (oldest, _) = queue.pending.popitem(last=False)
             problem = f"{PENDING_MAX} others are waiting"
-            self._finish(name, Outcome(stream, number, number, DROPPED, problem))
+            self._finish(name, CdnPurgeResult(stream, number, number, DROPPED, problem))
             if self._own_purges_filter()(oldest):
                 self._count(name, oldest, Attempt(DROPPED, problem))
 
-    def _finish(self, name: str, outcome: Outcome) -> None:
+    def _finish(self, name: str, outcome: CdnPurgeResult) -> None:
         """Take purges out of a CDN's queue, and remember their outcome. Only a success replaces an earlier outcome."""
         queue = self._queue(name)
         # An outcome covers at most one round of requests. A false one must not cause a long loop.
@@ -266,10 +266,10 @@ class CdnPurges:
 
     def _publish(self, name: str, queue: _Queue, ended: list[tuple[PurgeRecord, Attempt]]) -> None:
         """Tell all nodes the outcomes of some purges. Consecutive purges with the same outcome share one record."""
-        outcomes: list[Outcome] = []
+        outcomes: list[CdnPurgeResult] = []
         for record, attempt in ended:
             problem = attempt.problem[:_PROBLEM_MAX]
-            outcome = Outcome(record.stream, record.number, record.number, attempt.outcome, problem)
+            outcome = CdnPurgeResult(record.stream, record.number, record.number, attempt.outcome, problem)
             if outcomes and outcome.continues(outcomes[-1]):
                 outcome = outcome._replace(first=outcomes.pop().first)
             outcomes.append(outcome)

@@ -19,7 +19,7 @@ from edge.decide.orders.table import (
     ORDER_TYPES,
     TTL_MAX_S,
     OrderType,
-    Renewal,
+    RenewedBy,
     Text,
     is_stored,
 )
@@ -104,7 +104,7 @@ class DurableEvents:
                 self._call_handlers(event)
                 self.store.when_stored(partial(self._confirm, event))
 
-    async def create_purge_gently(self, fields: dict[str, Any]) -> dict[str, Any]:
+    async def create_purge(self, fields: dict[str, Any]) -> dict[str, Any]:
         """Create purges from one of `KINDS` or `BATCHES`, and perhaps `soft` and `ttl_s`: all of them, or none.
 
         It pauses while it checks a large batch, so that viewers' requests do not wait.
@@ -207,7 +207,7 @@ class DurableEvents:
         expiring = [
             event for event in self.node.durables() if event.expires_ms / 1000 - wall_s < _RENEW_BELOW_S
         ]
-        renewed_types = (order_type for order_type in ORDER_TYPES if order_type.renewal is Renewal.CLUSTER)
+        renewed_types = (order_type for order_type in ORDER_TYPES if order_type.renewal is RenewedBy.CLUSTER)
         for order_type, event in product(renewed_types, expiring):
             order = order_type.read(event)
             if order and has_effect[order_type](order):

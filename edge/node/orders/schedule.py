@@ -23,7 +23,7 @@ from edge.decide.orders import event_capacity
 from edge.decide.orders.event_capacity import CapacityCheck, ClusterCapacity, cluster_capacity
 from edge.decide.orders.schedule import (
     DELAY_MAX_S,
-    Phase,
+    EventPhase,
     ScheduledEvent,
     cluster_clock_offset_s,
     create_announcement,
@@ -49,7 +49,7 @@ class _Entry:
     """An event or an announcement, and how far this node has come with it."""
 
     event: ScheduledEvent
-    phase: Phase = Phase.WAITING
+    phase: EventPhase = EventPhase.WAITING
     prefetch_round: int = -1  # the last one that was due
 
 
@@ -167,7 +167,9 @@ class Schedule:
         """The events that are running, or begin within `lead_s`."""
         wall_ms = self.wall_ms()
         return [
-            event for event in self.events if event.phase(wall_ms, lead_s) in (Phase.PREPARING, Phase.RUNNING)
+            event
+            for event in self.events
+            if event.phase(wall_ms, lead_s) in (EventPhase.PREPARING, EventPhase.RUNNING)
         ]
 
     def demand(self) -> tuple[int, dict[str, CapacityCheck]]:
@@ -198,7 +200,7 @@ class Schedule:
         for entry in self._entries.values():
             event = entry.event
             due_round = event.prefetch_round(wall_ms, self.config.prewarm_lead_s)
-            if event.phase(wall_ms, 0) is Phase.OVER or due_round <= entry.prefetch_round:
+            if event.phase(wall_ms, 0) is EventPhase.OVER or due_round <= entry.prefetch_round:
                 continue
             entry.prefetch_round = due_round
             if not event_capacity.expects_viewers(event, self.capacity(), self._zone()):
@@ -226,7 +228,7 @@ class Schedule:
         """Factor for this node's prewarm budget, by the viewers that upcoming events expect in its zone."""
         wall_ms = self.wall_ms()
         lead_s = self.config.prewarm_lead_s
-        upcoming = [event for event in self.events if event.phase(wall_ms, lead_s) is Phase.PREPARING]
+        upcoming = [event for event in self.events if event.phase(wall_ms, lead_s) is EventPhase.PREPARING]
         return event_capacity.budget_factor(upcoming, self.capacity(), self._zone()) if upcoming else 1.0
 
     async def run(self) -> None:
@@ -290,12 +292,12 @@ class Schedule:
             self.dropped[order_type] += 1
         self._changed.set()
 
-    def _report_phase(self, event: ScheduledEvent, phase: Phase, wall_ms: int) -> None:
+    def _report_phase(self, event: ScheduledEvent, phase: EventPhase, wall_ms: int) -> None:
         text = {
-            Phase.WAITING: "waits",
-            Phase.PREPARING: f"begins in {event.seconds_until(wall_ms):.0f} s: the cluster prepares",
-            Phase.RUNNING: "begins",
-            Phase.OVER: "is over",
+            EventPhase.WAITING: "waits",
+            EventPhase.PREPARING: f"begins in {event.seconds_until(wall_ms):.0f} s: the cluster prepares",
+            EventPhase.RUNNING: "begins",
+            EventPhase.OVER: "is over",
         }[phase]
         self._report(f"{event.name} {text}")
 

@@ -36,7 +36,7 @@ CREATE TABLE IF NOT EXISTS revocations (id INTEGER PRIMARY KEY, json BLOB NOT NU
 Row = tuple[PurgeRecord, float]  # with the time at which it was ordered at the latest
 
 
-class Summary(msgspec.Struct, frozen=True):
+class StoredNode(msgspec.Struct, frozen=True):
     """The row of table `node`. `now` and `trimmed_at` count the seconds for which nodes have run with this file."""
 
     cluster: str
@@ -53,7 +53,7 @@ class Summary(msgspec.Struct, frozen=True):
 class Contents(NamedTuple):
     """What the file holds."""
 
-    summary: Summary
+    summary: StoredNode
     events: list[Durable]
     purges: list[Row]
     last: int  # serial of the last one; the others precede it without a gap
@@ -143,7 +143,7 @@ def _read(db: sqlite3.Connection) -> Contents | None:
     has_revocations = db.execute("SELECT 1 FROM sqlite_master WHERE name = 'revocations'").fetchone()
     stored = db.execute("SELECT json, crc FROM revocations") if has_revocations else ()
     revocations = [_decode(revocation_row, dict[Id, Revocation]) for revocation_row in stored]
-    return Contents(_decode(row, Summary), events, purges, last, revocations)
+    return Contents(_decode(row, StoredNode), events, purges, last, revocations)
 
 
 def _encode(value: object) -> tuple[bytes, int]:

@@ -20,7 +20,7 @@ from edge.config import Config
 from edge.decide.orders.table import is_stored
 from edge.gossip import GossipNode
 from edge.model import Address, ConfigError, Durable, EventKind, GossipEvent, UrgentEvent
-from edge.node.orders.state_file import Changes, Contents, StateFile, Summary
+from edge.node.orders.state_file import Changes, Contents, StateFile, StoredNode
 from edge.node.sqlite_file import DamagedStateError, UnusableStateError
 from edge.state.orders.purges import Entry, SavedPurges
 from edge.state.orders.revocations import Revocations
@@ -83,7 +83,7 @@ class OrderStore:
         self._confirmed: deque[tuple[float, int]] = deque()  # serials that have not settled, with their times
         self._applied = 0
         self._peers: list[Address] = []
-        self.contact_s = 0  # see `Summary`
+        self.contact_s = 0  # see `StoredNode`
         self.has_joined = False
         self._shift_s = -time.monotonic()  # the file's time minus the monotonic one
         self._events: dict[tuple[EventKind, str], Durable] = {}  # in the file
@@ -260,7 +260,7 @@ class OrderStore:
             added = [event for key, event in self._events.items() if before.get(key) != event]
             removed = [key for key in before if key not in self._events]
         entries = streams.after(0 if replaces_all else self._written.purge_serial, len(streams))
-        summary = Summary(
+        summary = StoredNode(
             cluster=self._cluster,
             caches=self._caches,
             peers=self._peers,

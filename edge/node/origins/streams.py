@@ -17,7 +17,7 @@ from edge.cache.base import NodeCache
 from edge.cache.purge import Purge
 from edge.decide.orders.origin_changes import parse_url
 from edge.decide.orders.table import MOVES, ORIGIN_CHOICES, RESTARTS, Text
-from edge.decide.origins.moves import MOVE_TTL_S, Choice, Move, Reason, StreamMove
+from edge.decide.origins.moves import MOVE_TTL_S, Move, OriginChoice, StreamFault, StreamMove
 from edge.decide.origins.stream_checks import StreamChecks
 from edge.gossip import GossipNode
 from edge.http.keys import BadTargetError
@@ -117,7 +117,7 @@ class StreamMonitor:
         if url and url not in origins:
             hint = f"the origins of this stream that are not drained are: {', '.join(origins)}"
             raise ConfigError("origin", f"{url} is not among them", hint)
-        return self.events.create_change(ORIGIN_CHOICES, Choice(path, url, self.events.wall_s()))
+        return self.events.create_change(ORIGIN_CHOICES, OriginChoice(path, url, self.events.wall_s()))
 
     def chosen(self) -> dict[str, str]:
         """The origins that operators have chosen, by stream."""
@@ -206,7 +206,7 @@ class StreamMonitor:
             _, origins = self._service_of(stream)
             for_s = choice.at + MOVE_TTL_S - self.events.wall_s()
             if origins and for_s > 0:
-                move = Move(origins[0], "", Reason.RESTARTED, choice.path, choice.at, aligned=False)
+                move = Move(origins[0], "", StreamFault.RESTARTED, choice.path, choice.at, aligned=False)
                 self._streams.apply(stream, move, for_s, is_own=False)
 
 

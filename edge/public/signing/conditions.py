@@ -14,7 +14,7 @@ from edge.public.signing.container import Container, readings
 _URI = re.compile(r"(\w+)://((.*?)(?::(\d+))?)(/[^?]*)\??(.*)", re.DOTALL)
 
 
-class Part(Enum):
+class UriPart(Enum):
     """Of a URI. Up to `EXTENSION`, the numbers are those of CTA-5007."""
 
     SCHEME = 0
@@ -29,16 +29,16 @@ class Part(Enum):
     HOST_AND_PORT = "host and port"
 
 
-_OF_SERVER = (Part.SCHEME, Part.HOST, Part.PORT, Part.HOST_AND_PORT)
+_OF_SERVER = (UriPart.SCHEME, UriPart.HOST, UriPart.PORT, UriPart.HOST_AND_PORT)
 
 
 class Condition(NamedTuple):
     """The texts that one part may be."""
 
-    part: Part
+    part: UriPart
     texts: Container
 
-    def covers(self, folder: dict[Part, str]) -> bool:
+    def covers(self, folder: dict[UriPart, str]) -> bool:
         """Whether it holds for all URIs in and below a folder."""
         text = folder[self.part]
         if self.part in _OF_SERVER:
@@ -88,7 +88,7 @@ def globbed(pattern: str) -> Container:
     return Container(pattern=re.compile(fnmatch.translate(pattern)), is_open_ended=pattern.endswith("*"))
 
 
-def _split(uri: str) -> dict[Part, str]:
+def _split(uri: str) -> dict[UriPart, str]:
     if not (found := _URI.fullmatch(uri)):
         return {}
     scheme, host_and_port, host, port, path, query = found.groups("")
@@ -96,4 +96,4 @@ def _split(uri: str) -> dict[Part, str]:
     stem = name.rpartition(".")[0] or name
     port = port or ("443" if scheme == "https" else "80")
     texts = (scheme, host, port, path, query, parent, name, stem, name[len(stem) :], host_and_port)
-    return dict(zip(Part, texts, strict=True))
+    return dict(zip(UriPart, texts, strict=True))

@@ -90,7 +90,7 @@ class HotSegments:
         self._floor = by_rate[self._capacity][1]
 
 
-class Served(NamedTuple):
+class ServedNow(NamedTuple):
     """What a node serves at the moment. Rates are rounded, so that noise causes no gossip."""
 
     viewers: int
@@ -201,10 +201,10 @@ class Traffic:
         self._bits.add(8 * size_bytes, now)
         self.bytes_total += size_bytes
 
-    def served(self, now: float) -> Served:
+    def served(self, now: float) -> ServedNow:
         """Return the figures for the load report."""
         kbps = round_to_two_digits(self._bits.rate(now) / 1000)
-        return Served(self.viewer_count(now), kbps, round_to_two_digits(self._requests.rate(now)))
+        return ServedNow(self.viewer_count(now), kbps, round_to_two_digits(self._requests.rate(now)))
 
     def is_watching(self, viewer: str, now: float) -> bool:
         """Whether a viewer is active, as far as this process counts it."""

@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from decide.views import node, view
-from edge.decide.orders.schedule import DELAY_MAX_S, Phase, cluster_clock_offset_s, create_announcement
+from edge.decide.orders.schedule import DELAY_MAX_S, EventPhase, cluster_clock_offset_s, create_announcement
 from edge.decide.orders.table import ANNOUNCEMENTS
 from edge.model import ConfigError, Durable, EventKind
 from edge.state.view import Link
@@ -52,9 +52,9 @@ def test_invalid_path_or_zone(path, zone):
 
 def test_announcement_expires_after_its_time_or_when_it_is_withdrawn():
     announcement = create_announcement("/live", "", 1000)
-    assert announcement.phase(999 + 1000 * DELAY_MAX_S, 0) is Phase.RUNNING
-    assert announcement.phase(1000 + 1000 * DELAY_MAX_S, 0) is Phase.OVER
-    assert create_announcement("/live", "", None).phase(0, 0) is Phase.OVER
+    assert announcement.phase(999 + 1000 * DELAY_MAX_S, 0) is EventPhase.RUNNING
+    assert announcement.phase(1000 + 1000 * DELAY_MAX_S, 0) is EventPhase.OVER
+    assert create_announcement("/live", "", None).phase(0, 0) is EventPhase.OVER
 
 
 def test_announcement_has_one_prefetch_round_whatever_the_lead_of_events():

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edge.decide.orders.schedule import PATHS_MAX, Phase, ScheduledEvent, validate_event
+from edge.decide.orders.schedule import PATHS_MAX, EventPhase, ScheduledEvent, validate_event
 from edge.decide.orders.table import SCHEDULED_EVENTS
 from edge.model import ConfigError, Durable, EventKind
 
@@ -73,16 +73,16 @@ def test_invalid_event(changes, message):
 
 def test_phases():
     times = {
-        0: Phase.WAITING,
-        699_999: Phase.WAITING,
-        700_000: Phase.PREPARING,
-        999_999: Phase.PREPARING,
-        1_000_000: Phase.RUNNING,
-        4_599_999: Phase.RUNNING,
-        4_600_000: Phase.OVER,
+        0: EventPhase.WAITING,
+        699_999: EventPhase.WAITING,
+        700_000: EventPhase.PREPARING,
+        999_999: EventPhase.PREPARING,
+        1_000_000: EventPhase.RUNNING,
+        4_599_999: EventPhase.RUNNING,
+        4_600_000: EventPhase.OVER,
     }
     assert {ms: FINAL.phase(ms, LEAD_S) for ms in times} == times
-    assert replace(FINAL, at_ms=None).phase(0, LEAD_S) is Phase.OVER
+    assert replace(FINAL, at_ms=None).phase(0, LEAD_S) is EventPhase.OVER
 
 
 def test_paths_are_prefetched_every_30_s_and_at_the_start():

@@ -7,13 +7,13 @@ from edge.decide.orders import table
 from edge.decide.orders.cdn_changes import CdnChange
 from edge.decide.orders.origin_changes import OriginChange
 from edge.decide.orders.schedule import ScheduledEvent, create_announcement
-from edge.decide.orders.table import OrderType, Renewal, Text, is_saved_in_kubernetes, is_stored
-from edge.decide.origins.moves import Choice, Move, Reason, StreamMove
+from edge.decide.orders.table import OrderType, RenewedBy, Text, is_saved_in_kubernetes, is_stored
+from edge.decide.origins.moves import Move, OriginChoice, StreamFault, StreamMove
 from edge.decide.overload.override import Override
 from edge.decide.routing.reroutes import Reroute
 from edge.model import Durable, EventKind
 
-MOVE = Move("http://b", "http://a", Reason.FAILING, "/live/v.m3u8", 5.0, aligned=True)
+MOVE = Move("http://b", "http://a", StreamFault.FAILING, "/live/v.m3u8", 5.0, aligned=True)
 MOVE_BODY = '{"to":"http://b","left":"http://a","reason":"failing","playlist":"/live/v.m3u8","since":5.0,"aligned":true}'
 WRITTEN = [
     (table.OVERRIDES, Override("zone", "pune", 3, 9), "monsoon/zone/pune", '{"level":3,"until_ms":9}'),
@@ -25,7 +25,7 @@ WRITTEN = [
     ),
     (
         table.ORIGIN_CHOICES,
-        Choice("/a", "http://b", 5.0),
+        OriginChoice("/a", "http://b", 5.0),
         "origins/stream:/a",
         '{"path":"/a","origin":"http://b","at":5.0}',
     ),
@@ -92,4 +92,4 @@ def test_an_order_of_a_later_version_is_stored_but_not_shown_in_the_config_map()
 
 async def test_a_node_can_judge_each_type_that_the_cluster_renews(running):
     node = await running.start("pune")
-    assert set(node.order_effects) == {one for one in table.ORDER_TYPES if one.renewal is Renewal.CLUSTER}
+    assert set(node.order_effects) == {one for one in table.ORDER_TYPES if one.renewal is RenewedBy.CLUSTER}

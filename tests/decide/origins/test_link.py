@@ -2,7 +2,7 @@
 
 import pytest
 
-from edge.decide.origins.link import RACES_MAX, OriginLink, Segment
+from edge.decide.origins.link import RACES_MAX, ArrivingSegment, OriginLink
 
 DWELL_S, SEGMENT_S = 10.0, 2.0
 KBPS = {"low": 300, "mid": 700, "high": 1500, "other-high": 1400}
@@ -19,7 +19,7 @@ def late(link, at, *names, delay=1.0):
     for name in names:
         link.on_segment(KBPS[name] * 250, at)
         link.on_slow(now)
-        link.on_late(Segment(name, KBPS[name] * 250, SEGMENT_S, at, delay), now)
+        link.on_late(ArrivingSegment(name, KBPS[name] * 250, SEGMENT_S, at, delay), now)
     return withdrawn(link, now)
 
 

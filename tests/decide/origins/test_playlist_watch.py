@@ -2,7 +2,7 @@
 
 import pytest
 
-from edge.decide.origins.moves import Move, Reason
+from edge.decide.origins.moves import Move, StreamFault
 from edge.decide.origins.playlist_watch import PlaylistWatch
 from edge.decide.origins.timelines import Timeline
 
@@ -50,7 +50,7 @@ def test_viewers_do_not_wait_for_an_origin_that_goes_on_behind_them(watch):
 @pytest.mark.parametrize(("end", "chosen"), [(97, "b"), (100, "a")])
 def test_an_origin_has_recovered_once_it_has_what_viewers_have(watch, end, chosen):
     serve(watch, 0.0, "a", 100)
-    watch.on_problem("a", Reason.FAILING, 0.5)
+    watch.on_problem("a", StreamFault.FAILING, 0.5)
     answer(watch, 1.0, a=end, b=100)
     assert watch.choose(ORIGINS, None, 1.0) == chosen
 
@@ -95,7 +95,7 @@ def test_a_playlist_that_only_the_backup_has_waits_five_of_its_target_durations(
     watch.choose(ORIGINS, None, 0.0)
     moves = {}
     for second in range(31):
-        watch.on_problem("a", Reason.FAILING, second)
+        watch.on_problem("a", StreamFault.FAILING, second)
         watch.on_answer("b", Timeline(second // 6, target_s=6, segment_s=6, is_live=True), second)
         moves[second] = decide(watch, second)
     assert {second: move for second, move in moves.items() if move} == {30: ("b", False)}
@@ -115,7 +115,7 @@ def test_the_move_of_another_node_proves_that_an_origin_advances(watch, playlist
     """The other node has looked a moment earlier, when the numbers were just near enough to count as aligned."""
     serve(watch, 0.0, "a", 100)
     answer(watch, 2.5, a=100, b=105)
-    move = Move("b", "a", Reason.FROZEN, playlist, 0.0, aligned=True)
+    move = Move("b", "a", StreamFault.FROZEN, playlist, 0.0, aligned=True)
     answer(watch, now, **ends)
     watch.decide(ORIGINS, move, now, now, is_own=False)
     assert watch.choose(ORIGINS, move, now) == chosen

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from edge.config import Config, NodeConfig
 from edge.decide.overload.judge import Capacity, Judge, MeasuredCapacity, Strain
 from edge.model import Load
-from edge.state.overload.traffic import Served
+from edge.state.overload.traffic import ServedNow
 
 
 def judged(served, lag_s=0.0, capacity=1000, *, level=0, is_failing=False, is_draining=False):
@@ -29,7 +29,7 @@ def judged(served, lag_s=0.0, capacity=1000, *, level=0, is_failing=False, is_dr
     ],
 )
 def test_safe_load(streams, kbps, lag_s, setting, safe_load):
-    assert judged(Served(streams, kbps, 0), lag_s, setting).capacity == safe_load
+    assert judged(ServedNow(streams, kbps, 0), lag_s, setting).capacity == safe_load
 
 
 @pytest.mark.parametrize(
@@ -41,7 +41,7 @@ def test_bandwidth_limits_the_safe_load(fitting, expected):
 
 @given(st.integers(0, 5000), st.integers(0, 10**7), st.floats(0, 3))
 def test_safe_load_is_between_one_viewer_and_the_setting(streams, kbps, lag_s):
-    assert 1 <= judged(Served(streams, kbps, 0), lag_s).capacity.viewers <= 1000
+    assert 1 <= judged(ServedNow(streams, kbps, 0), lag_s).capacity.viewers <= 1000
 
 
 def measured(*phases):
@@ -114,10 +114,11 @@ def test_capacity_with_few_viewers_and_many_renditions(strain, viewers_min, view
 )
 def test_health_falls_with_lag_and_failing_fills(lag_s, is_failing, is_draining, expected):
     assert (
-        judged(Served(0, 0, 0), lag_s, is_failing=is_failing, is_draining=is_draining).load.health == expected
+        judged(ServedNow(0, 0, 0), lag_s, is_failing=is_failing, is_draining=is_draining).load.health
+        == expected
     )
 
 
 def test_load_report():
-    load = judged(Served(7, 1000, 10), 0.03, 100, level=3).load
+    load = judged(ServedNow(7, 1000, 10), 0.03, 100, level=3).load
     assert load == Load(streams=7, kbps=1000, rps=10, capacity=100, health=100, lag_ms=20, level=3)

@@ -6,7 +6,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edge.config import MonsoonConfig
-from edge.decide.overload.level import RISE_DELAY_S, Mode, Monsoon, State
+from edge.decide.overload.level import RISE_DELAY_S, Mode, Monsoon, MonsoonState
 from edge.decide.overload.override import Override
 from edge.decide.overload.shortages import Side, Signals
 
@@ -197,7 +197,7 @@ def follow(config, course):
 def test_transitions_for_any_signals(config, course):
     _, transitions = follow(config, course)
     assert transitions == follow(config, course)[1]
-    previous = [State(Mode.CLEAR, 0), *(one.after for one in transitions)]
+    previous = [MonsoonState(Mode.CLEAR, 0), *(one.after for one in transitions)]
     for before, one in zip(previous, transitions, strict=False):
         assert before == one.before != one.after
         assert one.after.mode in NEXT_MODES[one.before.mode]

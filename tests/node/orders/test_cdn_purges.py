@@ -83,7 +83,7 @@ def file(mock_cdn, tmp_path):
 async def test_one_node_passes_a_purge_on(running, mock_cdn, file, kind, purge, expected):
     path = file(f'purge = "{kind}"' + ('\nfastly_service = "S1"' if kind == "fastly" else ""))
     pune, agra = await running.start_nodes("pune", "agra", cache__services_file=path)
-    event = await pune.events.create_purge_gently(purge)
+    event = await pune.events.create_purge(purge)
     await until(lambda: pune.cdn_purges.results["backup", "done"])
     await until(lambda: any(one["key"] == event["key"] for one in agra.events.to_json()))
     await asyncio.sleep(0.2)  # in which the other node could send it too
@@ -151,9 +151,9 @@ async def test_purge_fails_in_the_end_and_does_not_hold_up_others(running, mock_
     monkeypatch.setattr(cdn_purges, "GIVE_UP_S", 2.0)
     pune = await running.start("pune", cache__services_file=file('purge = "http"'))
     mock_cdn.statuses = [500, 500, 200, 500]
-    await pune.events.create_purge_gently({"url": "/bad"})
+    await pune.events.create_purge({"url": "/bad"})
     await until(lambda: mock_cdn.requests)
-    await pune.events.create_purge_gently({"url": "/good"})
+    await pune.events.create_purge({"url": "/good"})
     await until(lambda: pune.cdn_purges.results["backup", "failed"])
     assert [path for _, path, _ in mock_cdn.requests] == ["/bad", "/bad", "/good", "/bad"][
         : len(mock_cdn.requests)
@@ -166,9 +166,9 @@ async def test_retry_after_pauses_all_purges_of_the_cdn(running, mock_cdn, file,
     pune = await running.start("pune", cache__services_file=file('purge = "http"'))
     mock_cdn.statuses = [429]
     mock_cdn.headers = {"Retry-After": formatdate(time.time() + 7, usegmt=True) if as_date else "6"}
-    await pune.events.create_purge_gently({"url": "/a"})
+    await pune.events.create_purge({"url": "/a"})
     await until(lambda: pune.events.to_json()[0]["cdns"]["backup"]["problem"])
-    await pune.events.create_purge_gently({"url": "/b"})
+    await pune.events.create_purge({"url": "/b"})
     await until(lambda: pune.cdn_purges.results["backup", "done"] == 2)
     assert 5.9 < mock_cdn.times[1] - mock_cdn.times[0] < 7.5
 
@@ -179,7 +179,7 @@ async def test_another_node_takes_over(running, mock_cdn, file, end):
         "pune", "agra", "goa", cache__services_file=file('purge = "http"')
     )
     mock_cdn.statuses, mock_cdn.headers = [503], {"Retry-After": "3600"}
-    await pune.events.create_purge_gently({"url": "/a"})
+    await pune.events.create_purge({"url": "/a"})
     await until(lambda: mock_cdn.requests and agra.events.to_json())
     await getattr(running, end)("pune")
     await until(lambda: agra.events.to_json()[0]["cdns"]["backup"]["outcome"] == "done")
@@ -194,10 +194,10 @@ async def test_restarted_node_sends_only_what_is_left(running, mock_cdn, file, t
         "gossip__seeds": "",
     }
     pune = await running.start("pune", **settings)
-    await pune.events.create_purge_gently({"urls": [f"/{number}" for number in range(20)]})
+    await pune.events.create_purge({"urls": [f"/{number}" for number in range(20)]})
     await until(lambda: pune.cdn_purges.results["backup", "done"] == 20)
     mock_cdn.statuses, mock_cdn.headers = [503], {"Retry-After": "3600"}
-    await pune.events.create_purge_gently({"url": "/left"})
+    await pune.events.create_purge({"url": "/left"})
     await until(lambda: len(mock_cdn.requests) == 21)
     await running.stop("pune")
     pune = await running.start("pune", **settings)
@@ -208,7 +208,7 @@ async def test_restarted_node_sends_only_what_is_left(running, mock_cdn, file, t
 async def test_waiting_purges_are_limited(running, mock_cdn, file, monkeypatch):
     monkeypatch.setattr(cdn_purges, "PENDING_MAX", 1)
     pune = await running.start("pune", cache__services_file=file('purge = "http"'))
-    await pune.events.create_purge_gently({"urls": ["/a", "/b", "/c"]})
+    await pune.events.create_purge({"urls": ["/a", "/b", "/c"]})
     await until(lambda: pune.cdn_purges.results["backup", "done"] == 1)
     assert pune.cdn_purges.results["backup", "dropped"] == 2
     assert len(mock_cdn.requests) == 1

@@ -66,7 +66,7 @@ async def revoke(http, node, expected=202, **fields):
 async def push_out_of_streams(*nodes):
     for node in nodes:
         node.gossip.purges.streams.records_max = 1
-    await nodes[0].events.create_purge_gently({"urls": ["/a", "/b"]})
+    await nodes[0].events.create_purge({"urls": ["/a", "/b"]})
     await until(lambda: all(one.gossip.purges.streams.oldest > 2 for one in nodes))
     await asyncio.sleep(2)
 

@@ -276,7 +276,7 @@ async def test_purged_object_does_not_return_from_the_shield(
         await get(http, node, SEGMENT)
     origin.serve(SEGMENT, b"corrected", CACHED | {"ETag": '"2"'})
     if not shield_is_late:
-        await zones.others[0].events.create_purge_gently({what: value, "soft": soft})
+        await zones.others[0].events.create_purge({what: value, "soft": soft})
         await until(lambda: all(node.cache.counters.purges for node in zones.all))
         await asyncio.sleep(0.1)
     for node in zones.others:

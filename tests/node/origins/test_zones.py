@@ -116,7 +116,7 @@ def acknowledged(node):
 async def test_purge_by_tag_removes_objects_from_other_nodes(origin, zones, http):
     path = SEGMENTS[0]
     await cache_then_change(origin, zones, http, path)
-    await zones[5].events.create_purge_gently({"tag": "match-7"})
+    await zones[5].events.create_purge({"tag": "match-7"})
     await until(lambda: all(acknowledged(node) == len(zones) for node in zones), 10)
     for node in zones:
         assert (await get(http, node, path)).body == b"corrected"

@@ -15,7 +15,7 @@ from urllib.parse import quote_plus, unquote, unquote_plus
 from edge.config import SigningConfig
 from edge.config.signing import NO_OPTIONS, AkamaiOptions
 from edge.http.wrapped_tokens import SESSION_FIELD, unwrap, wrap
-from edge.public.signing.conditions import Condition, Conditions, Part, wildcards
+from edge.public.signing.conditions import Condition, Conditions, UriPart, wildcards
 from edge.public.signing.container import Container, uri_digest
 from edge.public.signing.keys import Key
 from edge.public.signing.token import TOKEN_MAX, Grant, Summary, TokenError
@@ -127,4 +127,6 @@ def _access_list(patterns: str) -> Conditions:
     # "Escape early" leaves no slash. In any other list, an escape is a part of the path, and never a wildcard.
     if "/" not in patterns and "%2f" in patterns.lower():
         patterns = unquote_plus(patterns)
-    return Conditions(tuple((Condition(Part.PATH, wildcards(pattern)),) for pattern in patterns.split("!")))
+    return Conditions(
+        tuple((Condition(UriPart.PATH, wildcards(pattern)),) for pattern in patterns.split("!"))
+    )

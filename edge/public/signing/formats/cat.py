@@ -11,7 +11,7 @@ import msgspec
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from edge.config import SigningConfig
-from edge.public.signing.conditions import Condition, Conditions, Part, globbed
+from edge.public.signing.conditions import Condition, Conditions, UriPart, globbed
 from edge.public.signing.container import Container, parse_container
 from edge.public.signing.keys import Key
 from edge.public.signing.token import FOREVER, Grant, Summary, Time, TokenError, check_parties
@@ -85,7 +85,7 @@ def verify(fields: str, keys: Sequence[Key], config: SigningConfig, uri: str) ->
     check_parties(claims.iss, claims.aud, config)
     try:
         conditions = [
-            Condition(Part(part), _match(*match))
+            Condition(UriPart(part), _match(*match))
             for part, matches in claims.catu.items()
             for match in matches.items()
         ]

@@ -16,7 +16,7 @@ from cryptography.hazmat.primitives.asymmetric import ec, padding, utils
 from msgspec import Struct, field
 
 from edge.config import SigningConfig
-from edge.public.signing.conditions import Condition, Conditions, Part, wildcards
+from edge.public.signing.conditions import Condition, Conditions, UriPart, wildcards
 from edge.public.signing.container import Container, uri_digest
 from edge.public.signing.keys import Key
 from edge.public.signing.token import Grant, Summary, Time, TokenError
@@ -150,7 +150,7 @@ def _resource(resource: str) -> Conditions:
     query = found[4]
     path = path or ("*" if host.endswith("*") else "/")
     query = ("*" if path.endswith("*") else "") if query is None else query
-    patterns = {Part.SCHEME: scheme, Part.HOST_AND_PORT: host, Part.PATH: path, Part.QUERY: query}
+    patterns = {UriPart.SCHEME: scheme, UriPart.HOST_AND_PORT: host, UriPart.PATH: path, UriPart.QUERY: query}
     conditions = tuple(
         Condition(part, wildcards(pattern)) for part, pattern in patterns.items() if pattern != "*"
     )
