@@ -27,8 +27,9 @@ class FaultyNode(Node):
     _publications = 0
     _flood_task = None
 
-    def _create_publisher(self):
-        publisher, update_load = super()._create_publisher(), self.gossip.update_load
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        publisher, update_load = self._publisher, self.gossip.update_load
         publish = publisher.publish
 
         def update_load_by_fault(load, now):
@@ -41,7 +42,6 @@ class FaultyNode(Node):
             publish()
 
         self.gossip.update_load, publisher.publish = update_load_by_fault, publish_by_fault
-        return publisher
 
     def _apply_fault(self):
         self._publications += 1

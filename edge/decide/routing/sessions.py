@@ -9,7 +9,10 @@ A new session takes the first of these that is possible:
 5. Nowhere: it is refused.
 
 Among the nodes with room, the one that the viewer has asked comes first. At `/v1/route`, that is the one that routing
-has chosen. Nothing here counts a viewer or builds a response: `edge.public.routing.redirects` acts on the answer.
+has chosen. A node has room if its viewers, with one more, stay within `admission.safe_load` times its capacity.
+
+Nothing here counts a viewer or builds a response: `edge.public.routing.redirects` acts on the answer. Viewers can also
+be refused for their token or country (`edge.public.authorization`), and by monsoon mode (`edge.public.shedding`).
 """
 
 from collections.abc import Container
@@ -76,7 +79,7 @@ class Reason(Enum):
     ROOM = auto()
     """The node has room."""
     FULL = auto()
-    """No node has room at any bitrate, and no other CDN takes it."""
+    """No node has room at any bitrate, and no other CDN takes it. After a redirect, only this zone address counts."""
     NO_NODE = auto()
     """No node takes viewers at all, and no other CDN takes it."""
 

@@ -36,18 +36,20 @@ class Overload:
 
     def __init__(self, config: Config, traffic: Traffic, live: LiveStreams) -> None:
         self.config = config
-        self.traffic = traffic
-        self._live = live
-        self.judge = Judge(config)
-        self.caps = Caps(config.node.zone)
-        self.policy = DegradationPolicy()  # set by monsoon mode
+        self.traffic = traffic  # counts this node's viewers and requests
+        self._live = live  # tells live streams from recordings
+        self.judge = Judge(config)  # says how many viewers fit, and how fast sessions may begin
+        self.caps = Caps(config.node.zone)  # all bitrate caps in effect
+        self.policy = DegradationPolicy()  # which requests are refused; monsoon mode replaces it
+        # The bandwidth that each viewer gets if the cluster's viewers are spread evenly over its nodes.
         self.fair_kbps = LOWEST_KBPS
-        self.ladders = VariantIndex()
-        self.session_bitrates = SessionBitrates()
-        self.session_queue = SessionQueue()  # of this process; it also counts for the workers
+        self.ladders = VariantIndex()  # the renditions of each stream, with their bitrates
+        self.session_bitrates = SessionBitrates()  # the lowest and highest bitrate of the latest sessions
+        # Paces the new sessions of this process. Worker processes have their own, and add their counts to this one.
+        self.session_queue = SessionQueue()
         self.shed = dict.fromkeys(REFUSALS, 0)  # requests that the policy has ruled out, by reason
-        self._growth = Growth()
-        self._warn_at = 0.0
+        self._growth = Growth()  # foresees how fast the audience grows
+        self._warn_at = 0.0  # monotonic time before which no further warning is logged
 
     def priority_of(self, target: str) -> Priority:
         """That of a session which begins with a playlist. A multivariant one counts as its first media playlist."""
@@ -58,6 +60,8 @@ class Overload:
         now = time.monotonic()
         arrivals = self.session_queue.take_arrivals()
         self.judge.on_strain(strain, viewers, renditions, arrivals, now)
+        if not self.config.admission.enabled:
+            return
         self.session_queue.set_rate(self.judge.session_rate.per_s, now)
         if arrivals.turned_away:
             self._warn(

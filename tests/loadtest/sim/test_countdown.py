@@ -4,6 +4,7 @@ import random
 from statistics import median
 
 from edge.decide.orders.schedule import ScheduledEvent, cluster_clock_offset_s
+from edge.decide.orders.table import SCHEDULED_EVENTS
 from edge.model import EventKind
 from loadtest.simulations.gossip.world import EPOCH_S, World
 
@@ -20,7 +21,9 @@ def test_nodes_begin_an_event_within_a_tenth_of_a_second():
     world.run(70)  # until every node has probed all others, and so knows their clocks
     event = ScheduledEvent("final", int(1000 * (EPOCH_S + world.now + 60)), 25_000_000)
     creator = hosts[17]
-    creator.node.create_event(EventKind.SCHEDULE, event.key, event.body, 3600, creator.local_time(world.now))
+    creator.node.create_event(
+        EventKind.SCHEDULE, *SCHEDULED_EVENTS.write(event), 3600, creator.local_time(world.now)
+    )
     world.flush(creator)
     world.run(3)
     assert all(host.node.durables() for host in hosts)
