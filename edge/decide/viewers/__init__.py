@@ -8,11 +8,12 @@ So each process keeps a small record of each viewer, and learns the rest from sa
 the viewer's name. For the count, all nodes use the same hash, and so can find the viewers that they have in common.
 
 For example, two nodes each count 2,560 viewers. The census wants about 512 entries, so each node lists the clients in
-the lowest tenth of all hashes, about 256. If half of these are on both lists, a client counts 0.75 at a node on
-average: 1 or 1/2. That share applies to the unlisted ones too. Each node then has 1,920 viewers, and the cluster has
-3,840, not 5,120.
+the lowest tenth of all hashes, about 256. A client on one list counts 1 at its node, and a client on both lists counts
+1/2 at each. If half of a node's listed clients are on both, their mean is 0.75. That factor is applied to the unlisted
+clients too. Each node then has 1,920 viewers, and the cluster has 3,840, not 5,120.
 
-Each question has its files, best read in this order. They are in the package `viewers` of the layer in front.
+Each question has its files, best read in this order. "Here" is this package. `state`, `node` and `public` stand
+for the packages `edge.state.viewers`, `edge.node.viewers` and `edge.public.viewers`.
 
 How many?  `state`: `active` (who counts here), `players` (several behind one name), `refused`, `counts` (the lists).
            Here: `census`. `node`: `census` asks for the lists, and `shared_viewers` corrects the load of a node.

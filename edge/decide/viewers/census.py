@@ -1,7 +1,10 @@
 """Counts the distinct viewers of the cluster from the counts of all nodes, and gives each node its part of them.
 
-The sum of the nodes' own counts is too high while viewers move, and if a proxy spreads their requests. Listed clients
-are compared one by one. They show for how much each of the rest counts.
+The sum of the nodes' own counts is too high while viewers move, and if a proxy spreads their requests.
+
+A client is a session, or an address with a User-Agent, and may have several players. Each node lists the clients whose
+hash is below a common limit, and sends only sums for the rest. The lists show how many clients the nodes have in
+common, and the sums are scaled down by the same factor. A label is a client's stream, or the reason why it was refused.
 """
 
 import heapq
@@ -42,8 +45,8 @@ class Census(Struct):
 
     streams: Annotated[dict[str, Amounts], Meta(max_length=STREAMS_NAMED + 1)] = {}  # each by zone
     refused: Amounts = {}  # by reason
-    counted: list[str] = []  # the nodes that have answered; in an idle cluster, all
-    busy: list[str] = []  # those of them whose viewers would be missed
+    counted: list[str] = []  # the nodes that have answered (see `_process`); in an idle cluster, all
+    busy: list[str] = []  # those of them that have more than `_NOTICEABLE_SHARE` of all viewers
 
     @property
     def by_stream(self) -> dict[str, int]:
@@ -57,7 +60,7 @@ class Census(Struct):
         return sum(self.by_stream.values())
 
     def lacks_node_of(self, earlier: Census) -> bool:
-        """Whether a node has gone that had many viewers then."""
+        """Whether a node that was busy in the `earlier` census is missing from this one."""
         return not set(earlier.busy) <= set(self.counted)
 
 
@@ -92,7 +95,10 @@ def divide(counts: Mapping[str, ViewerCounts], share: float = 1.0) -> dict[str, 
 
 
 def add_up(view: ClusterView, parts: Mapping[str, Part]) -> Census:
-    """The sums of the nodes' parts. A live node without a part counts with what it gossips, which names no stream."""
+    """The sums of the nodes' parts. A live node without a part counts with what it gossips, which names no stream.
+
+    The `STREAMS_NAMED` largest streams keep their names. All others are added up as `OTHER`.
+    """
     known = [
         (node.member.zone, parts.get(node.name) or Part({OTHER: _watching(node)}, {}, dict(_refused(node))))
         for node in view.nodes
@@ -115,17 +121,20 @@ def add_up(view: ClusterView, parts: Mapping[str, Part]) -> Census:
 
 
 def bridge_restart(own: Part, census: Census, shown: Census, view: ClusterView) -> Part:
-    """Scale up this node's part of `census`, so that all parts add up to the earlier census that is still `shown`.
+    """Scale up this node's part of a new census, so that the total does not dip while a node restarts.
 
-    A node that has ended takes its counts with it, and its viewers need a while to appear at others. If a missing
-    node is only silent, nothing is scaled: it may still count its viewers itself.
+    A node that has ended takes its counts with it, and its viewers need a while to appear at others. Meanwhile the
+    census from before is still `shown`. Each stream of `own` is multiplied by its viewers in `shown` over those in
+    `census`, but never by less than 1: a stream that has grown is not scaled down.
     """
-    may_run = {_process(node) for node in view.nodes if node.member.status is not Status.LEFT}
+    not_ended = {_process(node) for node in view.nodes if node.member.status is not Status.LEFT}
     missing = set(shown.busy) - set(census.counted)
-    if missing & may_run:
+    if missing & not_ended:  # a node that is only silent may still count its viewers itself
         return own
-    earlier = shown.by_stream
-    factors = {stream: max(1.0, earlier.get(stream, 0) / count) for stream, count in census.by_stream.items()}
+    shown_viewers = shown.by_stream
+    factors = {
+        stream: max(1.0, shown_viewers.get(stream, 0) / count) for stream, count in census.by_stream.items()
+    }
     watching = {stream: viewers * factors.get(stream, 1.0) for stream, viewers in own.watching.items()}
     return Part(watching, own.left, own.refused)
 
@@ -136,6 +145,7 @@ def _distinct(counts: Mapping[str, Count], share: float) -> tuple[dict[str, Amou
     A listed client is divided among the nodes that have seen it. If those of a node count 0.5 there on average, so
     does each of its unlisted clients. `share` takes the place of that mean if no client is listed at all.
     """
+    # Lists can be compared only up to the lowest of their limits. Clients above it become unlisted.
     below = min(count.below for count in counts.values())
     counts = {node: Count.merge([count], below) for node, count in counts.items()}
     sightings = defaultdict[int, list[tuple[str, Client]]](list)  # by client: the nodes that have seen it

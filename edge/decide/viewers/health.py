@@ -1,5 +1,8 @@
 """The health of viewers: what one node reports, and the sums of the cluster.
 
+A place is a zone and a provider (ISP). Vanished viewers have stopped sending requests together, and have not appeared
+at another node (`edge.decide.viewers.vanished`).
+
 The alert and the dashboards have the same thresholds.
 """
 
@@ -66,7 +69,10 @@ class ClusterHealth:
         return self.refused.total() / max(1, self.watching + self.refused.total())
 
     def troubled_places(self) -> list[tuple[ZoneIsp, Tally]]:
-        """Where the trouble is; the place with most viewers in trouble comes first."""
+        """Where the trouble is; the place with most viewers in trouble comes first.
+
+        A place needs `TROUBLED_MIN` viewers in trouble. If the whole cluster is at `CRITICAL_SHARE`, one is enough.
+        """
         fewest = 1 if self.total.share >= CRITICAL_SHARE else TROUBLED_MIN
         found = [
             (place, tally)
@@ -109,6 +115,7 @@ def by_place(
     sizes = {place: sum(states.values()) for place, states in places.items()}
     large = [place for place in places if sizes[place] >= viewers_min]
     large.sort(key=lambda place: (-_troubled(places[place]), -sizes[place], place))
+    # A report has room for `PLACES_TOLD` places, and the node's zone takes one of them.
     named = sorted(large[: PLACES_TOLD - 1])
     for place, states in places.items():
         if place not in named:
@@ -146,6 +153,7 @@ def cluster_health(
             sums.capped[Cap(cap.kbps, cap.reason, (cap.zone, cap.isp))] += cap.viewers
         for stream in health.stuck_streams:
             sums.stuck_streams.setdefault(stream, set()).add(node.member.zone)
+    # Vanished viewers are in no node's load, so they are added to the total.
     sums.total.viewers = sums.watching + sums.total.reasons["vanished"] + sums.total.reasons[UNREACHABLE]
     return sums
 

@@ -1,6 +1,9 @@
 """The quality of a network path: how the viewers of one place do at one zone or at another CDN.
 
 Each address is one sample, however many sessions it has. The fewer samples there are, the larger a difference must be.
+
+A place is a zone and a provider (ISP). A place is rerouted while its viewers are sent away from a zone to which their
+path is bad.
 """
 
 import math
@@ -102,7 +105,7 @@ def sum_paths(parts: Iterable[tuple[NetworkPath, PathStats]]) -> dict[NetworkPat
 
 
 def bad_paths(paths: Mapping[NetworkPath, PathStats]) -> set[NetworkPath]:
-    """Those that are bad, compared with the viewers of all other places."""
+    """The paths on which far more viewers do poorly than at all other places together (`PathStats.is_bad`)."""
     total = PathStats()
     by_place = dict[ZoneIsp, PathStats]()
     for path, stats in paths.items():
@@ -123,7 +126,10 @@ def bad_paths(paths: Mapping[NetworkPath, PathStats]) -> set[NetworkPath]:
 def path_reports(
     paths: Mapping[NetworkPath, PathStats], rerouted: Collection[ZoneIsp], viewers_min: int
 ) -> tuple[PathQuality, ...]:
-    """What a node tells the others, the most important first. Of a `rerouted` place, even a few viewers count."""
+    """The paths that a node gossips: at most `PATHS_TOLD`, rerouted places first, then those with most poor samples.
+
+    A path with fewer than `viewers_min` viewers is left out, unless its place is `rerouted`.
+    """
     reports = [
         PathQuality(
             *path.place,
@@ -145,10 +151,11 @@ def path_reports(
 def cluster_paths(view: ClusterView, now: float) -> dict[NetworkPath, PathStats]:
     """The sums of all nodes; in a large cluster, those of one region.
 
-    These reports spread more slowly than loads. Nodes without a fresh one count as if they were like their zone.
+    Reports of paths spread more slowly than loads, so some nodes have no fresh one. The viewers of each path are
+    therefore scaled up: by 2, if the nodes that have reported serve half of the viewers of their zone.
     """
     viewers = Counter[str]()  # by zone
-    reported = Counter[str]()
+    reported = Counter[str]()  # by zone: the viewers of the nodes with a fresh report
     parts = list[tuple[NetworkPath, PathStats]]()
     for node in view.nodes:
         if node.member.status > Status.SUSPECT or node.quarantined:

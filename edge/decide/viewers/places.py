@@ -1,4 +1,4 @@
-"""The table that maps networks to places and countries."""
+"""Parses the operator's table that maps networks to places and countries. A place is a zone, region and provider."""
 
 import re
 from collections.abc import Iterator
@@ -46,11 +46,12 @@ class PlacesTable:
         self._count = 0
 
     def add(self, network: IPv4Network | IPv6Network, place: Place, country: str) -> bool:
-        """Add a line; return False if the network already has a place or a country that it gives."""
+        """Add a line; return False if an earlier line has already given this network a place, or a country."""
         self._count += 1
         if country and not self.countries.add(network, country):
             return False
-        return bool(country and not any(place)) or self.places.add(network, place)
+        has_only_country = bool(country and not any(place))
+        return has_only_country or self.places.add(network, place)
 
     def warn(self, warning: ConfigError | None) -> None:
         """Keep a warning, if there is one and it is among the first."""
@@ -62,7 +63,11 @@ class PlacesTable:
         return self.places.lookup(address)
 
     def shifted_lines(self, sites: Sites) -> Iterator[ConfigError]:
-        """The lines with a name in the wrong column, as far as the nodes of `sites` and the other lines show it."""
+        """Warnings about lines whose names seem to be in the wrong columns. `sites` has the names that nodes use.
+
+        For example, `new delhi jio` without quotes is read as zone "new", provider "delhi" and region "jio". The signs
+        are that the provider's column has a zone or the rest of one, or that the region's column has a provider.
+        """
         providers = {place.isp for place in self.positions}.union(sites.providers) - {""}
         for place, position in self.positions.items():
             zone, region, isp = sites.respell(place)
@@ -113,6 +118,7 @@ def parse_places(text: str, where: str) -> PlacesTable:
         if country and country.upper() not in COUNTRIES:
             hint = "use the two letters of ISO 3166-1, e.g. IN or GB"
             not_a_code = not_a_code or ConfigError(position, f"{country!r} is not a country's code", hint)
+            # A longer value, such as "India", is ignored if the line has other columns to use.
             if len(country) <= 2 or not values.keys() & {"zone", "isp", "region"}:
                 raise not_a_code
             country = ""
@@ -122,7 +128,7 @@ def parse_places(text: str, where: str) -> PlacesTable:
             raise ConfigError(
                 position, f"more than {NETWORKS_MAX:,} networks", "merge networks of the same place"
             )
-    if not_a_code and table.countries:
+    if not_a_code and table.countries:  # other lines have codes, so the column is meant for them
         raise not_a_code
     table.warn(not_a_code)  # a column with only names of countries is taken for a note
     if not table:
@@ -131,19 +137,24 @@ def parse_places(text: str, where: str) -> PlacesTable:
 
 
 def _rows(text: str, where: str, table: PlacesTable) -> Iterator[tuple[str, dict[str, str]]]:
-    """The position of each line with a network, and its values by column. `table` gets the warnings."""
+    """Yield "file:line" and the values by column for each line with a network. `table` gets the warnings.
+
+    The first line with content may be a header. It then sets the order of the columns and the preferred separator.
+    """
     lines = text.splitlines()
     filled = [line for line in lines if cut_comment(line)[0].strip()]
-    has_cells = is_tab_separated(filled)
+    is_tabbed = is_tab_separated(filled)
     names = _COLUMNS
-    preferred = "\t" if has_cells else ""
+    preferred_separator = "\t" if is_tabbed else ""
     is_first = True
+    # About a header that is commented out. It is reported only if no real header follows.
     other_order: ConfigError | None = None
     for number, line in enumerate(lines, 1):
         position = f"{where}:{number}"
         content, comment = cut_comment(line)
-        row = content if has_cells and names[0] != "prefix" else content.strip()  # a cell may be empty
-        separator = find_separator(row, preferred)
+        # A leading tab stands for an empty first cell, unless that is the prefix, which is never empty.
+        row = content if is_tabbed and names[0] != "prefix" else content.strip()
+        separator = find_separator(row, preferred_separator)
         columns = split_columns(row, separator, position)
         if not any(columns) or content.strip().strip('"').startswith("sep="):  # the latter is for Excel
             other_order = other_order or (_other_order(comment, position) if is_first else None)
@@ -154,7 +165,7 @@ def _rows(text: str, where: str, table: PlacesTable) -> Iterator[tuple[str, dict
             is_first = False
             if header := _header(columns):
                 names = header
-                preferred = "\t" if has_single_tabs(content) else separator
+                preferred_separator = "\t" if has_single_tabs(content) else separator
                 _check_header(names, position, table)
                 continue
             table.warn(other_order)
@@ -169,6 +180,7 @@ def _header(columns: list[str]) -> tuple[str, ...]:
 
 
 def _check_header(names: tuple[str, ...], position: str, table: PlacesTable) -> None:
+    """Raise `ConfigError` if a header cannot be used, and warn of columns that seem to be misnamed."""
     if twice := [name for name in _COLUMNS if names.count(name) > 1]:
         raise ConfigError(position, f"has two columns for {twice[0]}", "remove or rename one of them")
     if "geoname_id" in names and not set(_COLUMNS[1:]) & set(names):
@@ -179,7 +191,7 @@ def _check_header(names: tuple[str, ...], position: str, table: PlacesTable) -> 
         if similar and wanted not in names:
             hint = f"rename it to {wanted}, or add a column {wanted}, which may be empty"
             problem = ConfigError(position, f"column {similar!r} is not read", hint)
-            if wanted == "zone" and "region" not in names:
+            if wanted == "zone" and "region" not in names:  # no line would say where its viewers are
                 raise problem
             table.warn(problem)
     if not set(_COLUMNS[1:]) & set(names):
@@ -196,8 +208,10 @@ def _other_order(comment: str, position: str) -> ConfigError | None:
 
 
 def _check_columns(columns: list[str], names: tuple[str, ...], position: str) -> None:
+    """Raise `ConfigError` if a line has too few or too many columns, or seems to be in another format."""
     if len(columns) < 2 or any(columns[len(names) :]):
         raise ConfigError(position, f"has {len(columns)} columns", f"{_HINT}; {_BLANKS_HINT}")
+    # The checks below are for files without a header, whose columns are only assumed.
     if names is not _COLUMNS or len(columns) < 3:
         return
     if columns[1] in COUNTRIES and columns[2].startswith(f"{columns[1]}-"):

@@ -20,9 +20,10 @@ from edge.state.view import ClusterView
 FRESH_S = 30.0  # older reports do not count; nodes send one at least every 10 s
 SETTLE_S = 15.0  # minimum time between two cuts: players follow after some seconds, and old stalls must fade
 HEADROOM = 0.8  # the peak bitrate of a rendition may be at most this share of the throughput
-AMPLE = 3.0  # throughput over the bitrate, from which on stalls must have another cause, such as a lost node
+AMPLE = 3.0  # throughput over the bitrate, at or above which stalls have another cause, such as a lost node
 STALLED_SHARE_MIN = 0.25  # of all viewers of a place; fewer may have bad links of their own
 NO_CAP = 0
+_UNLIMITED = float("inf")  # `NO_CAP` for sorting, where it must come after every cap
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -30,7 +31,7 @@ class CapPolicy:
     """When to change a cap, and the bitrates to choose from."""
 
     ladder_kbps: tuple[int, ...]  # peak bitrates of the renditions, lowest first
-    stalls_high: float  # lower the cap from this share of stalled requests on
+    stalls_high: float  # lower the cap at or above this share of stalled requests
     stalls_low: float  # raise the cap while the share is below this
     hold_s: float  # and has been for this long
 
@@ -81,6 +82,7 @@ def place_stats(view: ClusterView, now: float) -> dict[ZoneIsp, PlaceStats]:
 
 def propose(previous: CapProposal, stats: PlaceStats | None, policy: CapPolicy, now: float) -> CapProposal:
     """Return this node's next proposal for a place; `stats` is None if no node reports the place any more."""
+    # Quality counts as good if few requests stall, or if the stalls are those of a small share of the viewers.
     if stats is None or stats.stalls <= policy.stalls_low or stats.stalled_viewers < STALLED_SHARE_MIN:
         return _raise_cap(previous, policy, now)
     unchanged = previous._replace(good_since=None)
@@ -98,16 +100,20 @@ def propose(previous: CapProposal, stats: PlaceStats | None, policy: CapPolicy, 
 
 
 def agreed_caps(view: ClusterView, now: float) -> dict[ZoneIsp, AgreedCap]:
-    """The caps in effect: for each place, the highest one such that more than half of the nodes propose it or less."""
+    """The cap in effect for each place: the lowest one such that more than half of the nodes propose it or less.
+
+    That is the median of the proposals. Of 800, 1,500 and no cap, it is 1,500. Of 800 and no cap, it is no cap.
+    """
     proposals: dict[ZoneIsp, list[float]] = {}
     for of_node in _fresh_reports(view, now):
         for report in of_node.value:
-            proposals.setdefault((report.zone, report.isp), []).append(report.cap_kbps or float("inf"))
+            proposed_kbps = _UNLIMITED if report.cap_kbps == NO_CAP else report.cap_kbps
+            proposals.setdefault((report.zone, report.isp), []).append(proposed_kbps)
     agreed = {}
     for place in sorted(proposals):
         caps = sorted(proposals[place])
         median = caps[len(caps) // 2]
-        kbps = None if median == float("inf") else int(median)
+        kbps = None if median == _UNLIMITED else int(median)
         agreed[place] = AgreedCap(kbps, sum(cap <= median for cap in caps), len(caps))
     return agreed
 
@@ -117,9 +123,9 @@ class CapAgreement:
 
     def __init__(self, policy: CapPolicy) -> None:
         self._policy = policy
-        self.stats: dict[ZoneIsp, PlaceStats] = {}
-        self.proposals: dict[ZoneIsp, CapProposal] = {}
-        self.agreed: dict[ZoneIsp, AgreedCap] = {}
+        self.stats: dict[ZoneIsp, PlaceStats] = {}  # of the whole cluster, as of the last `propose`
+        self.proposals: dict[ZoneIsp, CapProposal] = {}  # of this node
+        self.agreed: dict[ZoneIsp, AgreedCap] = {}  # the caps in effect, as of the last `apply_agreed`
 
     def propose(self, own: Quality, view: ClusterView, now: float, moved: Container[ZoneIsp] = ()) -> Quality:
         """Update the proposals, and return this node's statistics `own` with them, to be sent to the cluster.
@@ -141,7 +147,7 @@ class CapAgreement:
         )
 
     def apply_agreed(self, view: ClusterView, now: float) -> list[tuple[ZoneIsp, int | None, str]]:
-        """Apply the caps that nodes agree on; return each changed cap with its place and reason."""
+        """Update `agreed`. For each cap that has changed, return its place, kbit/s (None: removed) and reason."""
         before, self.agreed = self.agreed, agreed_caps(view, now)
         changed = []
         for place in sorted({**before, **self.agreed}):
@@ -167,7 +173,10 @@ def _fresh_reports(view: ClusterView, now: float) -> Iterable[Report[Quality]]:
 
 
 def _combine(reports: list[PlaceQuality], stalled_viewers: float) -> PlaceStats:
-    """Combine the reports of several nodes, weighted by their sessions."""
+    """Combine the reports of several nodes, weighted by their sessions.
+
+    In a report, `stalls` and `elsewhere` (the sessions that other nodes count) are per mille.
+    """
     sessions = sum(report.sessions for report in reports)
     with_bitrate = [report for report in reports if report.kbps]
     bitrate_sessions = sum(report.sessions for report in with_bitrate)
@@ -194,7 +203,10 @@ def _weighted_median(values: list[tuple[int, int]]) -> float:
 
 
 def _lower_cap(cap_kbps: int, stats: PlaceStats, ladder_kbps: tuple[int, ...]) -> int:
-    """The highest bitrate that the throughput allows, below the current cap and below what players watch."""
+    """The highest bitrate that the throughput allows, below the current cap and below what players watch.
+
+    If no bitrate is that low, it is the lowest of the ladder.
+    """
     bounds = [kbps for kbps in (cap_kbps, stats.kbps) if kbps]
     # If neither is known, players are taken to watch the highest bitrate.
     lower = [kbps for kbps in ladder_kbps if kbps < min(bounds)] if bounds else list(ladder_kbps[:-1])

@@ -17,8 +17,8 @@ class Restriction:
     """
 
     def __init__(self, service: Service) -> None:
-        self._networks = PrefixTable[bool]()
-        self._countries = dict[str, bool]()
+        self._networks = PrefixTable[bool]()  # network → whether it is allowed
+        self._countries = dict[str, bool]()  # country code → whether it is allowed
         self._allows_others = not service.allow
         for entries, is_allowed in ((service.deny, False), (service.allow, True)):
             for entry in entries:
@@ -33,7 +33,11 @@ class Restriction:
         return bool(self._countries)
 
     def refusal(self, address: str, country_of: Callable[[str], str] | None) -> str:
-        """One of `REASONS`, or nothing if the address is allowed. `country_of` is None while no file has countries."""
+        """Why an address is refused, as one of `REASONS`; empty if it is allowed.
+
+        `country_of` is None while no file has countries. A service that lists countries then refuses all addresses
+        outside its allowed networks.
+        """
         if (is_allowed := self._networks.lookup(address)) is not None:
             return "" if is_allowed else NETWORK
         if not self._countries:

@@ -54,10 +54,10 @@ class Sites(NamedTuple):
         return tuple(zone for zone, at in self.positions if at == nearest)
 
     def provider(self, asn: int, name: str) -> str:
-        """The `node.isp` of a network; empty if there is none.
+        """Which of `providers` runs the network with this AS number and name; empty if none does.
 
-        One with its number, such as AS55836, comes first. Else it is the longest that occurs in its name as whole
-        words: "jio" in "Reliance Jio Infocomm".
+        A provider that is named after the number, such as AS55836, comes first. Else it is the longest one that occurs
+        in `name` as whole words: "jio" in "Reliance Jio Infocomm".
         """
         for provider in self.providers:
             if asn and provider.lower() == f"as{asn}":

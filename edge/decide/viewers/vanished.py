@@ -17,7 +17,7 @@ from edge.state.view import ClusterView
 from edge.state.viewers.active import VIEWER_TTL_S
 
 VANISHED_FOR_S = 120.0  # by then they have given up
-TROUBLED_SHARE = 0.5  # of a node's viewers; from then on, those who leave have given up
+TROUBLED_SHARE = 0.5  # of a node's viewers; at or above it, those who leave have given up
 _SILENT_S = 4.0  # for which the viewers of a node that does not answer have a buffer, and time to move
 _DROP_S = 8.0  # "at once": in this time,
 _DROP_TO = 0.2  # to this share,
@@ -41,9 +41,10 @@ class VanishedViewers:
     """Follows the viewers of all nodes. Call `update` about once a second."""
 
     def __init__(self) -> None:
-        self._history = deque[_Counts]()
-        self._silent_since: dict[str, float] = {}
-        self._losses: dict[str, tuple[_Counts, float]] = {}  # by node: the counts before, and the time
+        self._history = deque[_Counts]()  # the viewers of each node at each update of the last `_HISTORY_S`
+        self._silent_since: dict[str, float] = {}  # node → since when it has not answered
+        # Node that has lost viewers → the counts before the loss, and when it was noticed
+        self._losses: dict[str, tuple[_Counts, float]] = {}
 
     def update(self, view: ClusterView, now: float, *, is_troubled: bool, may_lose: bool) -> dict[str, int]:
         """Return the vanished viewers of this node and of those that do not answer, by node.
@@ -52,7 +53,7 @@ class VanishedViewers:
             view: the cluster.
             now: the time.
             is_troubled: whether `TROUBLED_SHARE` of this node's viewers are in trouble.
-            may_lose: whether they have a reason to go: their stream has ended, or the node leaves.
+            may_lose: whether this node's viewers have a reason to go: their stream has ended, or the node leaves.
         """
         me = view.self_name
         counts = self._count(view, now)
@@ -65,6 +66,7 @@ class VanishedViewers:
             had = before.by_node.get(name, 0)
             missing = round(max(0, had - counts.by_node.get(name, 0)) * missing_shares[before.at])
             is_back = missing <= _BACK * had and not (name == me and is_troubled)
+            # Another node that answers again reports its vanished viewers itself.
             is_explained = may_lose if name == me else name not in self._silent_since
             if is_back or is_explained or now >= since + VANISHED_FOR_S:
                 del self._losses[name]
@@ -76,6 +78,7 @@ class VanishedViewers:
         """Add `counts` to the history. For each node that begins to lose viewers, remember the counts from before."""
         now = counts.at
         for name, since in self._silent_since.items():
+            # `_count` has just set the viewers of this silent node to 0.
             if not counts.by_node[name] and self._history and self._history[-1].by_node.get(name):
                 self._losses[name] = (self._fewest(since - _SILENT_S, since), now)
         while self._history and self._history[0].at < now - _HISTORY_S:
@@ -84,6 +87,7 @@ class VanishedViewers:
         if me in self._losses:
             return
         if self._has_dropped(me, now):
+            # Viewers count for `VIEWER_TTL_S` after their last request, so the loss began before the drop.
             self._losses[me] = (self._fewest(now - VIEWER_TTL_S - _DROP_S, now - _DROP_S), now)
         elif is_troubled:
             self._losses[me] = (self._fewest(now - _SILENT_S, now), now)
