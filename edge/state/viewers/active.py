@@ -7,6 +7,9 @@ a session share the name of their client, and `edge.state.viewers.players` count
 
 A proxy may spread a viewer's requests over several nodes. Each of them then counts only a share of its viewers, which
 follows from samples that the nodes compare (`edge.decide.routing.zone_address.own_share`).
+
+A copy is one complete download of a live segment. Several copies of a segment under one name show several players. A
+crowd is an address with more than `UNPROVEN_MAX` players.
 """
 
 import heapq
@@ -65,13 +68,12 @@ class Viewers:
 
     def __init__(self) -> None:
         self._viewers = OrderedDict[str, _Viewer]()  # by name, in the order of their latest requests
-        self._players = 0
-        self._sizes: dict[str, int] = {}  # number of viewers, by address
-        # A crowd is an address with more than `UNPROVEN_MAX` viewers. This has the kbit that each has received.
-        self._crowds: dict[str, DecayingSum] = {}
+        self._players = 0  # of all viewers; one name may stand for several
+        self._sizes: dict[str, int] = {}  # address → number of its players
+        self._crowds: dict[str, DecayingSum] = {}  # address of a crowd → the kbit that it has received lately
         self._uncounted = 0  # viewers of crowds that receive too little data
-        self._updated_at = -math.inf
-        self.overflowed = 0
+        self._updated_at = -math.inf  # when `_uncounted` was last computed
+        self.overflowed = 0  # viewers that were not added or were evicted, because of a limit
         self.share = 1.0  # of a viewer's requests, the share that this node gets
 
     def record(
@@ -84,7 +86,7 @@ class Viewers:
         *,
         is_copy: bool = False,
     ) -> bool:
-        """Note a request; return whether its viewer is new.
+        """Note a request; return whether its viewer is new. It is False too if the address has no room for one.
 
         Args:
             name: of the viewer.
@@ -159,7 +161,7 @@ class Viewers:
         return max(1, round(names * self.share) + further_players)
 
     def sample(self, sampling: Sampling, now: float) -> ViewerSample:
-        """Count with a new share from now on, and return a sample of the active viewers."""
+        """Set `share` from `sampling`, forget expired viewers, and return a sample of the others."""
         self.share = sampling.share
         self.count(now)
 
@@ -174,6 +176,7 @@ class Viewers:
 
         There may be a million. So all are first counted by stream in one quick pass, and only the unusual ones are
         then taken out and handled one by one: those that are listed, have several players, have left, or count less.
+        Listed are those whose hash is below the limit of `selection`, so that nodes can compare them.
         """
         self.count(now)
         count = Count(selection.watching_below)
@@ -195,6 +198,7 @@ class Viewers:
             ordinary[viewer.stream] -= 1
             weight = weights.get(viewer.address, 1.0)
             idle_s = max(0.0, now - viewer.requested_at)
+            # With longer segments, such a silence is normal.
             has_left = idle_s >= LEFT_AFTER_S and viewer.every_s <= _SHORT_SEGMENT_S
             if (hashed := hash_of(viewer.checksum, selection.secret)) < count.below:
                 players = viewer.by_stream or {viewer.stream: 1}
@@ -228,7 +232,7 @@ class Viewers:
         return UNPROVEN_MAX + int(self._crowds[address].rate(now) / VIEWER_MIN_KBPS / self.share)
 
     def _add(self, name: str, address: str, now: float) -> _Viewer | None:
-        """Add a viewer, unless its address has too many."""
+        """Add a viewer; None if its address has too many. At `VIEWERS_MAX`, the longest silent viewer is evicted."""
         size = self._sizes.get(address, 0)
         if size >= PER_ADDRESS_MAX and size >= self._credible(address, now):
             return None

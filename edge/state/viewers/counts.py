@@ -64,7 +64,7 @@ class Count(Struct):
 
     @classmethod
     def merge(cls, counts: Sequence[Count], below: int = HASHES) -> Count:
-        """The sum of several counts. It lists only hashes that all of them list, and only those under `below`.
+        """The sum of several counts. A client stays listed only if its hash is below `below` and every count's limit.
 
         Beyond `LISTED_MAX`, the highest hashes join the rest. Beyond `LABELS_MAX`, the smallest labels join `OTHER`.
         """

@@ -2,6 +2,9 @@
 
 A player fetches each live segment once, of one variant. So there are as many players as copies of a segment. Copies
 also add up over nodes, however a proxy spreads the requests. Players that are far apart in a stream count as one.
+
+A copy is one complete download of a segment. A track is a rendition, and a variant is a track of which a player plays
+exactly one at a time. A track is listed if a multivariant playlist or MPD names it.
 """
 
 import math
@@ -54,13 +57,16 @@ class SegmentCopies:
     __slots__ = ("_counted_at", "_may_be_shared", "_tracks", "_variant")
 
     def __init__(self) -> None:
-        self._tracks: dict[Track, dict[int, _Segment]] = {}
-        self._variant: Track | None = None  # of the last segment that was not an alternative's
-        self._may_be_shared = False
+        self._tracks: dict[Track, dict[int, _Segment]] = {}  # track → segment number → its copies
+        self._variant: Track | None = None  # of the last segment that belonged to a variant
+        self._may_be_shared = False  # there is a sign of several players, so counting is worthwhile
         self._counted_at = -math.inf
 
     def add(self, segment: StreamObject, now: float) -> None:
-        """Count a copy of a segment. A second copy, or a change of variant, is a sign of several players."""
+        """Count a copy of a segment. A second copy, or a change of variant, is a sign of several players.
+
+        Segments of more than `_TRACKS_MAX` tracks are ignored.
+        """
         track, number, _ = segment
         if (segments := self._tracks.get(track)) is None:
             self._expire(now)
@@ -81,7 +87,7 @@ class SegmentCopies:
             del segments[oldest if segments[oldest].until <= now else min(segments)]
 
     def recount(self, now: float) -> dict[str, int] | None:
-        """`count_players`, if it is due and may have changed."""
+        """The result of `count_players`; None if the last count is recent, or nothing hints at several players."""
         if not self._may_be_shared or now < self._counted_at + _COUNT_EVERY_S:
             return None
         players = count_players(self.by_track(now))

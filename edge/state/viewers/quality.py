@@ -1,4 +1,7 @@
-"""Playback quality reported by the viewers of this node, by zone and provider. Session ids stay in this module."""
+"""Playback quality reported by the viewers of this node, by zone and provider. Session ids stay in this module.
+
+Players report with CMCD (CTA-5004). A place is a zone and a provider in it; the provider "" stands for the whole zone.
+"""
 
 import bisect
 import math
@@ -41,11 +44,13 @@ class PlaceMeter:
     """Decaying averages of one place."""
 
     def __init__(self) -> None:
+        # Sums that fade with each `decay`
         self._requests = 0.0
-        self._stalls = 0.0
-        self._kbps_sum = 0.0
-        self._kbps_count = 0.0
-        self._bins = [0.0] * _BINS
+        self._stalls = 0.0  # requests of players with an empty buffer
+        self._kbps_sum = 0.0  # of the reported bitrates
+        self._kbps_count = 0.0  # requests that reported a bitrate
+        self._bins = [0.0] * _BINS  # requests by reported throughput; see `_EDGES`
+        # Sets for the current and the previous window of `SESSION_S`
         self._sessions: dict[str, None] = {}
         self._previous_sessions: dict[str, None] = {}
         self._stalled: dict[str, None] = {}  # addresses whose players stalled
@@ -141,7 +146,10 @@ class QualityMeter:
             place.add(sample, now)
 
     def summary(self, now: float) -> Quality:
-        """Return the averages of the places with most sessions, in order of zone and provider."""
+        """The averages of the `PLACES_TOLD` places with most sessions, in order of zone and provider.
+
+        It also lets all sums decay for the time since the last call, and forgets the places that have gone silent.
+        """
         factor = math.exp(min(0.0, self._decayed_at - now) / TAU_S)
         self._decayed_at = now
         for key, meter in list(self._places.items()):
@@ -179,7 +187,10 @@ class ReportLimiter:
         self.ignored = 0
 
     def accepts(self, player: str, address: str, now: float, *, stalled: bool) -> bool:
-        """Whether a report counts. The caller limits the number of reports in an interval."""
+        """Whether a report counts; if so, it is recorded.
+
+        The tables have no bound of their own, because the caller limits the number of reports in an interval.
+        """
         if (interval := int(now / INTERVAL_S)) != self._interval:
             self._interval = interval
             self._reports.clear()

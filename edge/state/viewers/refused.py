@@ -25,12 +25,12 @@ class Refusal(NamedTuple):
 
 
 class _Sessions(Struct, gc=False):
-    """Those with the same `Refusal`."""
+    """The refused sessions of one client that have the same reason."""
 
-    checksum: int
+    checksum: int  # of the client's name
     latest: str = ""  # the session that was refused last
     refused_at: float = 0.0
-    count: int = 0
+    count: int = 0  # sessions
     distinct: dict[str, None] = {}  # those that have shown to be players of their own
 
     @property
@@ -42,14 +42,19 @@ class RefusedViewers:
     """Distinct viewers that were refused in the last `REFUSED_FOR_S`, and not served since."""
 
     def __init__(self) -> None:
-        self._last = OrderedDict[str, tuple[float, Refusal]]()  # by viewer, the oldest first
+        # Viewer → time and details of its last refusal, the oldest first
+        self._last = OrderedDict[str, tuple[float, Refusal]]()
         self._sessions: dict[Refusal, _Sessions] = {}
-        self._by_address = Counter[str]()
-        self._by_reason = Counter[str]()
+        self._by_address = Counter[str]()  # entries of `_last`, for `PER_ADDRESS_MAX`
+        self._by_reason = Counter[str]()  # distinct players
         self.overflowed = 0  # refusals beyond one of the limits
 
     def add(self, viewer: str, refusal: Refusal, now: float, *, has_played: bool = False) -> None:
-        """Note that a viewer was refused. `viewer` is its session, or without one the same as `refusal.client`."""
+        """Note that a viewer was refused. `viewer` is its session, or without one the same as `refusal.client`.
+
+        It replaces the viewer's earlier refusal. Beyond `REFUSED_MAX` or `PER_ADDRESS_MAX`, only `overflowed` counts
+        it.
+        """
         sessions = self._sessions.get(refusal) or _Sessions(checksum_of(refusal.client), viewer)
         has_session = viewer != refusal.client  # a player may name its session in only some requests
         # It tries again after a later session has begun, so both run at the same time.
@@ -88,16 +93,19 @@ class RefusedViewers:
             del self._by_address[refusal.address]
 
     def by_reason(self, now: float) -> Counter[str]:
-        """How many there are, by the reason of their last refusal."""
+        """Forget the refusals older than `REFUSED_FOR_S`, and count the remaining viewers by reason."""
         while self._last:
             oldest, (refused_at, _) = next(iter(self._last.items()))
             if refused_at > now - REFUSED_FOR_S:
                 break
             self.remove(oldest)
-        return +self._by_reason
+        return +self._by_reason  # a copy without the zeros
 
     def count(self, selection: Selection, now: float) -> Count:
-        """As `by_reason`, for a comparison with other nodes."""
+        """As `by_reason`, but in the form that the census compares between nodes.
+
+        Clients whose hash is below the limit of `selection` are listed one by one. Of the others there are only sums.
+        """
         unlisted = self.by_reason(now)
         count = Count(selection.refused_below)
         for refusal, sessions in self._sessions.items():

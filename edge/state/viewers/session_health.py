@@ -2,6 +2,8 @@
 
 Each segment adds its duration to the buffer of its track, and time drains it. A segment that finds it empty has caused
 a stall. Times are monotonic seconds.
+
+A track is one rendition of a stream. The goodput is the rate at which a session receives media.
 """
 
 import math
@@ -84,11 +86,15 @@ class SessionHealth:
     def on_segment(
         self, segment: Segment | None, now: float, *, buffer_s: float = 0.0, has_stalled: bool = False
     ) -> None:
-        """A segment was sent; None if it is not live. The other arguments are what the player says with CMCD."""
+        """Record that a segment was sent, and whether it came late. `segment` is None if it is not live.
+
+        `buffer_s` and `has_stalled` are what the player itself reports with CMCD.
+        """
         if self._failed_track is None:  # a failure before the first live segment ends with any segment
             self._failed_at = -math.inf
         late_s = self._add(segment, now, buffer_s) if segment else 0.0
         if has_stalled:
+            # The player does not say how long it has stalled, so assume half a segment, or 1 s.
             late_s = max(late_s, segment.duration_s / 2 if segment else 1.0)
         # It counts as late for as long as the stall has lasted, so the share of late sessions is that of stalled time.
         if late_s > 0:
@@ -128,6 +134,7 @@ class SessionHealth:
         # A player that reports a good buffer is believed.
         if buffer_s >= (BUFFER_SEGMENTS - 1) * duration_s:
             late_s = min(late_s, -buffer_s + duration_s)  # the download has taken some of it
+        # The buffer now has what was left of it, and about one more segment (see `_CREDIT_BELOW`).
         left_s = max(0.0, -late_s)
         left_s += duration_s * (_CREDIT_BELOW if left_s + duration_s < usual_s else _CREDIT_ABOVE)
         track.empty_at = now + min(left_s, usual_s if segment.number is None else _BUFFER_MAX_S)
@@ -176,7 +183,10 @@ class Goodput:
         self._sent.append((now, size_bytes))
 
     def measure(self, now: float) -> float | None:
-        """Kilobits per second; None if the session is new, silent or not live. Call it about once a second."""
+        """The goodput in kbit/s; None if the session is new, silent or not live.
+
+        It also updates the usual rate, with which `is_slow` compares. Call it about once a second.
+        """
         if not self._recent:
             return None
         segment = self._recent[-1]
@@ -188,6 +198,7 @@ class Goodput:
         kbps = sum(kbits) / window_s
         # A player that fills its buffer receives more than it plays.
         played_kbps = kbps
+        # The largest response is one whole segment, which shows the bitrate that it plays.
         if segment.number is not None:
             played_kbps = min(kbps, max(kbits, default=0) / segment.duration_s)
         # The usual rate is the highest so far, which fades to 37% in `_USUAL_TAU_S`.
