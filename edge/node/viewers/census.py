@@ -2,6 +2,9 @@
 
 In each interval, every node asks the same one for the result. That one asks all for their counts, once. It keeps
 nothing between intervals, so any other node can take its place. A node that gets no result counts by itself.
+
+A node's part is its share of the distinct viewers. A viewer who uses two nodes counts a half at each, so the parts of
+all nodes add up to the census.
 """
 
 import asyncio
@@ -64,16 +67,16 @@ class CensusTaker:
 
     def __post_init__(self) -> None:
         self._name = self.gossip.member.name
-        self.cluster = Census()
-        self.own = Part()
-        self._secret = secrets.randbits(32)
-        self._complete_at = -math.inf  # of `cluster`
+        self.cluster = Census()  # the census that is shown
+        self.own = Part()  # this node's part of it
+        self._secret = secrets.randbits(32)  # salts the hash that selects the sampled clients
+        self._complete_at = -math.inf  # when `cluster` was last replaced by a new census
         self._missed = 0  # intervals in a row without a part
-        self._own_at = time.monotonic()
-        self._reported_at = time.monotonic()
-        self._collecting = asyncio.Lock()
-        self._collected_in = -1  # the number of an interval
-        self._collected = (Census(), dict[str, Part]())
+        self._own_at = time.monotonic()  # when `own` was set
+        self._reported_at = time.monotonic()  # when `on_usage` was last told
+        self._collecting = asyncio.Lock()  # held while this node asks all others for their counts
+        self._collected_in = -1  # the number of the interval in which it last did
+        self._collected = (Census(), dict[str, Part]())  # the result, with the part of each node
         self.queries.handlers[_RESULT] = lambda name: self._result_for(unquote(name))
         self.queries.handlers[_COUNTS] = lambda numbers: self._count(Selection(*map(int, numbers.split(","))))
 
@@ -91,10 +94,11 @@ class CensusTaker:
 
     async def run(self) -> None:
         """Take a census in each interval until cancelled."""
-        turn = random.random()  # many nodes must not ask at once
+        stagger = random.random()  # many nodes must not ask at once
         while True:
             every_s = interval_s(self.gossip.view())
-            offset_s = _CLOCK_ERROR_S + turn * (every_s - EVERY_S)
+            # Ask just after an interval begins. In a large cluster, whose intervals are longer, spread the questions.
+            offset_s = _CLOCK_ERROR_S + stagger * (every_s - EVERY_S)
             await asyncio.sleep(every_s - self._wall_s() % every_s + offset_s)
             await self._update(every_s)
 
@@ -137,7 +141,10 @@ class CensusTaker:
             self.cluster = replace(self.cluster, refused=census.refused)
 
     def _set_own(self, own: Part) -> None:
-        """Use a new part from now on, and take back the time for which viewers have counted after they left."""
+        """Use a new part from now on, and correct the usage that was reported for the former one.
+
+        Viewers still count for `_AFTER_LEAVING_S` after they have left. That time is reported as negative usage.
+        """
         self.report_usage()
         now = time.monotonic()
         if self.own.left:
@@ -160,9 +167,11 @@ class CensusTaker:
         return _Result(census, parts.get(node))
 
     async def _collect(self) -> tuple[Census, dict[str, Part]]:
+        """Ask all nodes for their counts. Return the census, and the part of each node that has answered."""
         view = self.gossip.view()
         nodes = counted_nodes(view)
         others = [node for node in nodes if node.name != self._name]
+        # A single node has nothing to compare, so it uses the empty selection, which lists no client.
         selection = select(nodes, self._secret) if others else Selection()
         numbers = ",".join(map(str, selection))
         own, answers = await asyncio.gather(

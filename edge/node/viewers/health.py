@@ -1,4 +1,8 @@
-"""Adds up the health of this node's viewers, and sends it to the cluster. Its work does not grow with their number."""
+"""Adds up the health of this node's viewers, and sends it to the cluster. Its work does not grow with their number.
+
+A place is a zone and a provider (ISP). A path is the network between a place and this node. Vanished viewers have
+stopped sending requests together, and have not appeared at another node.
+"""
 
 import asyncio
 import math
@@ -47,17 +51,17 @@ class HealthMonitor:
     census: CensusTaker  # counts distinct viewers
 
     def __post_init__(self) -> None:
-        self._ladders = self.overload.ladders
-        self._cut_off_until: dict[str, float] = {}  # by node
+        self._ladders = self.overload.ladders  # the bitrates of each stream's renditions
+        self._cut_off_until: dict[str, float] = {}  # node → until when it counts as beyond a partition
         self._caps = self.overload.caps
-        self._capped_at = BoundedDict[ZoneIsp, float](_CAPPED_PLACES_MAX)
+        self._capped_at = BoundedDict[ZoneIsp, float](_CAPPED_PLACES_MAX)  # place → when it last had a cap
         self._vanished = VanishedViewers()
-        self._ended_at = -math.inf
+        self._ended_at = -math.inf  # when the streams of `_ENDED_SHARE` of the viewers had last ended
         self._place = self.gossip.member.zone, self.gossip.member.isp
-        self.own = ViewerHealth(by_place({}, self._place, 0, self.viewers_min))
+        self.own = ViewerHealth(by_place({}, self._place, 0, self.viewers_min))  # this node's latest report
         self.unreachable: dict[str, int] = {}  # viewers who have vanished with other nodes, by node
-        self.streams: dict[str, bool] = {}  # the live ones, and whether they advance
-        self.refusals_overflowed = 0
+        self.streams: dict[str, bool] = {}  # live stream → whether it advances
+        self.refusals_overflowed = 0  # refusals that were not counted, because a table was full
 
     async def run(self, is_leaving: Callable[[], bool]) -> None:
         """Update every `SURVEY_EVERY_S` until cancelled."""
@@ -95,7 +99,7 @@ class HealthMonitor:
         self.gossip.set_health(self.own if has_content else NO_HEALTH, now)
 
     def cluster(self) -> ClusterHealth:
-        """The sums of all nodes."""
+        """The sums of all nodes. Refused viewers come from the census if possible, which counts each only once."""
         sums = cluster_health(self.gossip.view(), self.unreachable, time.monotonic(), self._cut_off_until)
         if self.census.replaces_gossip:
             refused = self.census.cluster.refused
@@ -142,6 +146,7 @@ class HealthMonitor:
             if caps.withdrawn or caps.zone_kbps or caps.kbps_at(place):
                 self._capped_at.put(place, now)
             if now < self._capped_at.get(place, -math.inf) + _AFTER_CAP_S:
-                # A cap explains low bitrates, and a thin link to the origin also explains stalls.
+                # A cap explains low bitrates, so only stalls count as poor. Withdrawn renditions show that the link
+                # to the origin is thin, which explains the stalls as well.
                 stats.poor = 0 if caps.withdrawn else stats.stalled
         return path_reports(paths, self.reroutes, self.viewers_min)

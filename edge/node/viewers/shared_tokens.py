@@ -14,10 +14,11 @@ from edge.state.view import ClusterView
 from edge.state.viewers.token_use import CANDIDATES_MAX, WINDOW_S, Addresses, merge_addresses
 
 _QUESTION = "tokens"
+_ANY_CANDIDATES = ()  # in place of token ids: each node names the tokens that it has seen from several addresses
 MANY_ADDRESSES = 5  # a phone that moves between Wi-Fi and a mobile network, with IPv4 and IPv6, has four
 ADDRESSES_ASKED_MAX = 1_000_000
-_ROUND_S = 3.0
-_REUSED_S = 1.0  # the result of a search, because it makes every node work
+_ANSWER_S = 3.0
+_RESULT_TTL_S = 1.0  # a result is reused for so long, because a search makes every node work
 
 
 @dataclass(eq=False, repr=False)
@@ -31,18 +32,23 @@ class SharedTokens:
     revocations: Revocations  # of this node
 
     def __post_init__(self) -> None:
-        self._lock = asyncio.Lock()
-        self._found: dict[str, Addresses] = {}  # by node
+        self._lock = asyncio.Lock()  # one search at a time
+        self._found: dict[str, Addresses] = {}  # node → its answer in the last search
         self._found_at = float("-inf")
         self.queries.handlers[_QUESTION] = self._own_use
 
     async def search(self, addresses_min: int) -> dict[str, Any]:
-        """The tokens that were used from at least so many addresses lately, those with the most first."""
+        """The tokens that were used from at least `addresses_min` addresses lately, those with the most first.
+
+        A node sees only some of a token's viewers, so there are two rounds. First each node names its candidates. Then
+        all nodes are asked for all candidates, which adds the nodes that have seen one from a single address. At most
+        `CANDIDATES_MAX` tokens are found. `missing` in the result names the live nodes that did not answer.
+        """
         async with self._lock:
-            if time.monotonic() >= self._found_at + _REUSED_S:
-                found = await self._round(())
+            if time.monotonic() >= self._found_at + _RESULT_TTL_S:
+                found = await self._ask_all(_ANY_CANDIDATES)
                 if candidates := merge_addresses(found.values()):
-                    found |= await self._round(candidates)
+                    found |= await self._ask_all(candidates)
                 self._found = found
                 self._found_at = time.monotonic()
         found = self._found
@@ -60,17 +66,17 @@ class SharedTokens:
         missing = sorted(node.name for node in view.alive if node.name not in found)
         return {"self": view.self_name, "window_s": WINDOW_S, "tokens": tokens, "missing": missing}
 
-    async def _round(self, token_ids: Collection[str]) -> dict[str, Addresses]:
-        """Ask all nodes for the addresses of some tokens; without any, for their candidates. The result is by node."""
+    async def _ask_all(self, token_ids: Collection[str]) -> dict[str, Addresses]:
+        """Ask all nodes for the addresses of some tokens, or of `_ANY_CANDIDATES`. The result is by node."""
         ids = ".".join(("ids", *token_ids))
         own, others = await asyncio.gather(
             self._own_use(ids),
-            self.queries.ask(self.queries.others(), _QUESTION, ids, dict[Id, list[str]], _ROUND_S),
+            self.queries.ask(self.queries.others(), _QUESTION, ids, dict[Id, list[str]], _ANSWER_S),
         )
         return others | {self.view().self_name: own}
 
     async def _own_use(self, ids: str) -> Addresses:
-        """This node's part of a round. It has checksums in place of addresses."""
+        """This node's answer to "ids.<token id>.<token id>…". It has checksums in place of addresses."""
         found = await self.local(ids.split(".")[1 : CANDIDATES_MAX + 1])
         checksums = {token_id: map(_checksum, addresses) for token_id, addresses in found.items()}
         return merge_addresses([checksums])

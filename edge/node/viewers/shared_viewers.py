@@ -1,6 +1,9 @@
 """Viewers whose requests a proxy spreads over the nodes of a zone address count once, and get one bitrate cap.
 
 The nodes ask each other for samples of their viewers, which are too large for gossip.
+
+A zone address is one URL that leads to all nodes of a zone. A sample has the lowest hashes of a node's viewers. From
+their overlap follows the node's share: 0.5 if each of its viewers also uses one other node.
 """
 
 import asyncio
@@ -53,9 +56,9 @@ class SharedViewers:
 
     def __post_init__(self) -> None:
         self.share = 1.0  # for how much each viewer counts here
-        self._sample = ViewerSample()
-        self._known: dict[str, _Known] = {}  # by node
-        self._asked_at: dict[str, float] = {}
+        self._sample = ViewerSample()  # this node's latest sample
+        self._known: dict[str, _Known] = {}  # node → its latest answer
+        self._asked_at: dict[str, float] = {}  # node → when it was last asked
         self.queries.handlers[_QUESTION] = self._answer
 
     async def run(self) -> None:
@@ -74,6 +77,7 @@ class SharedViewers:
         settled = min(known, key=lambda other: other.at).own_before if known else earlier
         own = {viewer: weight if viewer in settled else 0.0 for viewer, weight in self._sample.items()}
         self.share = own_share(own, [answer.hashes for answer in answers]) or self.share
+        # If this node's viewers also use others, it applies the lowest cap of these, so that they get one cap.
         caps = [answer.cap_kbps for answer in answers if answer.cap_kbps]
         self.overload.caps.set_for_node(
             CapReason.SHARED, min(caps, default=None) if self.share < _SPREAD_SHARE else None
@@ -97,6 +101,7 @@ class SharedViewers:
 
     def _take_sample(self) -> None:
         """Give the share to all processes that count viewers, and merge their samples."""
+        # All nodes must hash alike, so the secret of the hash is derived from a key of the cluster.
         key = min(self.gossip.keys.ring.keys)  # it changes at most once in a rotation
         secret = int.from_bytes(hmac.digest(key, b"samples of viewers", "sha256")[:4])
         sampling = Sampling(self.share, secret)

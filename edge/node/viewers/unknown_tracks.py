@@ -1,11 +1,14 @@
 """Asks other nodes for the streams of objects whose playlists this node has not seen.
 
 That happens after a start, and if viewers get their playlists from another node.
+
+A track is a rendition of a stream. A `Link` says to which stream an object belongs.
 """
 
 import asyncio
 import random
 import time
+from collections.abc import Sequence
 
 from edge.cache.base import NodeCache
 from edge.cache.tracks import UNKNOWN_MAX, Link
@@ -21,6 +24,7 @@ _ASKED_MAX = 8  # nodes
 _ROUNDS_PER_S = 0.1
 _ROUNDS_AT_ONCE = 16
 _SEPARATOR = "?"  # no path has it
+_LATEST_TRACKS = ()  # in place of paths: each node names the tracks that it has used last
 
 
 class UnknownTracks:
@@ -32,12 +36,15 @@ class UnknownTracks:
         queries.handlers[_QUESTION] = self._answer
 
     async def run(self) -> None:
-        """Ask for what others have used last, and then for unknown objects, until cancelled."""
+        """Ask other nodes about the objects whose stream is unknown, at a limited rate, until cancelled.
+
+        At the start, if others have viewers, it first learns the tracks that they have used last.
+        """
         rounds = TokenBucket(_ROUNDS_PER_S, _ROUNDS_AT_ONCE, time.monotonic())
         while not self._others():  # noqa: ASYNC110
             await asyncio.sleep(_CHECK_EVERY_S)
         if any(node.load and node.load.value.streams for node in self._others()):
-            await self._ask([])
+            await self._ask(_LATEST_TRACKS)
         while True:
             await asyncio.sleep(_CHECK_EVERY_S)
             if (paths := self._cache.streams.tracks.take_unknown()) and rounds.take(time.monotonic()):
@@ -46,8 +53,8 @@ class UnknownTracks:
     def _others(self) -> list[NodeView]:
         return [node for node in self._queries.others() if is_serving(node)]
 
-    async def _ask(self, paths: list[str]) -> None:
-        """Learn the streams of some paths from a few nodes. Without paths, they name the tracks that they used last."""
+    async def _ask(self, paths: Sequence[str]) -> None:
+        """Learn the streams of some paths, or of `_LATEST_TRACKS`, from a few random nodes."""
         others = self._others()
         asked = random.sample(others, min(len(others), _ASKED_MAX))
         answers = await self._queries.ask(
