@@ -47,7 +47,7 @@ class EchoApi:
     def answer(self, request: Request) -> Response:
         """The response. It has no CORS headers, so that pages cannot use it to locate their visitors."""
         header = self.address_header
-        is_read = request.is_proxied and header in request.headers
+        is_read = request.is_proxied and header in request.headers  # only a trusted proxy is believed
         named = forwarded_addresses(header, joined_field(request.headers, header)) if is_read else []
         sent = tuple(name for name in _ADDRESS_HEADERS if name in request.headers)
         echo = Echo(

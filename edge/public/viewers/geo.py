@@ -1,4 +1,7 @@
-"""Where a viewer is: from the request, headers of a trusted proxy, a table of networks, or MaxMind DB files."""
+"""Where a viewer is: from the request, headers of a trusted proxy, a table of networks, or MaxMind DB files.
+
+A place is a zone, a region and a provider (ISP). The sites are those that have nodes.
+"""
 
 import hashlib
 import pathlib
@@ -38,6 +41,7 @@ class PlacesFile:
         self.files.add((name,), self._read, must_exist=must_exist)
 
     def _read(self) -> None:
+        """Read and parse the file. If that raises `ConfigError`, the former table stays in use."""
         path = self._path
         try:
             with path.open("rb") as file:
@@ -55,7 +59,7 @@ class PlacesFile:
             raise ConfigError(
                 _FIELD, f"{path} has more than {FILE_MAX_BYTES} bytes", "combine networks of the same place"
             )
-        if self.table and not text.strip():
+        if self.table and not text.strip():  # probably caught while it is being overwritten
             hint = "write a new file and rename it; to remove all networks, leave a comment in it"
             raise ConfigError(_FIELD, f"{path} is empty", hint)
         self.table = parse_places(text, str(path))
@@ -78,7 +82,11 @@ class Locator:
         self.set_sites(Sites())
 
     def set_sites(self, sites: Sites) -> None:
-        """Set where the nodes are. Databases give only their zones and providers, and those of the settings."""
+        """Set where the nodes are, and begin new caches of places.
+
+        A viewer from a database is mapped to the nearest of their zones, and to one of their providers or of
+        `routing.providers`.
+        """
         self.sites = sites
         sites = sites._replace(providers=(*sites.providers, *self._providers))
         self._respell = lru_cache(maxsize=_CACHED_PLACES)(sites.respell)

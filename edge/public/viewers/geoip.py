@@ -28,6 +28,8 @@ UNKNOWN_LOCATION = Location()
 _FIELD = "routing.geoip_files"
 _HINT = "name a complete, unpacked .mmdb file with countries, cities or providers"
 _CHUNK_BYTES = 1024 * 1024
+# Read as well before a file is used, because a database of a few networks may have none of the `_PROBES`.
+# The number only bounds the time that this takes.
 _FIRST_RECORDS = 100
 # Looked up before a file is used, to find parts that are missing or belong to another version.
 _PROBES = [f"{first}.{second}.1.1" for first in range(1, 224) for second in range(0, 256, 64)]
@@ -51,26 +53,18 @@ class Database:
 
         self.name = name
         self.is_damaged = False  # whether a lookup has failed
+        # What the library raises for a damaged file. It gets only valid addresses, so a ValueError or a TypeError
+        # can only come from data that it cannot decode.
         self.errors: tuple[type[Exception], ...] = (maxminddb.InvalidDatabaseError, ValueError, TypeError)
         try:
             with _anonymous_file() as copy:
                 self.digest = _copy(name, copy)
-                try:
-                    self._reader = maxminddb.open_database(f"/dev/fd/{copy.fileno()}")
-                    self._has_ipv6 = self._reader.metadata().ip_version == 6
-                except self.errors:
-                    raise _unusable(name, _why_no_database(copy)) from None
+                self._open(copy)
         except OSError as error:
             raise ConfigError(_FIELD, f"{name} cannot be read: {error.strerror}", _HINT) from None
-        try:
-            samples = [self.lookup(address) for address in _PROBES]
-            samples += [_location(record) for _, record in islice(self._reader, _FIRST_RECORDS)]
-        except self.errors as error:
-            raise _unusable(name, f"it is damaged or only partly written ({error})") from None
-        if all(sample == UNKNOWN_LOCATION for sample in samples):
-            kind = self._reader.metadata().database_type
-            raise _unusable(name, f"its records ({kind}) have no country, position or provider")
+        samples = self._read_samples()
         self.has_countries = any(sample.country for sample in samples)
+        # A place is a zone and a provider. A position gives the zone, and an AS number or a name the provider.
         self.has_places = any(sample.position or sample.asn or sample.provider for sample in samples)
 
     def lookup(self, address: str) -> Location:
@@ -86,7 +80,29 @@ class Database:
         try:
             return self._reader.get_with_prefix_len(address)[1]
         except self.errors:
-            return 128 if ":" in address else 32
+            return 128 if ":" in address else 32  # nothing is known about the addresses around it
+
+    def _open(self, copy: IO[bytes]) -> None:
+        """Open the copy of the file. Raises `ConfigError` if it is no MaxMind DB file."""
+        import maxminddb  # noqa: PLC0415  (most nodes have no database)
+
+        try:
+            self._reader = maxminddb.open_database(f"/dev/fd/{copy.fileno()}")
+            self._has_ipv6 = self._reader.metadata().ip_version == 6
+        except self.errors:
+            raise _unusable(self.name, _why_no_database(copy)) from None
+
+    def _read_samples(self) -> list[Location]:
+        """Some records, which show what the file has. Raises `ConfigError` if one is damaged, or none is of use."""
+        try:
+            samples = [self.lookup(address) for address in _PROBES]
+            samples += [_location(record) for _, record in islice(self._reader, _FIRST_RECORDS)]
+        except self.errors as error:
+            raise _unusable(self.name, f"it is damaged or only partly written ({error})") from None
+        if all(sample == UNKNOWN_LOCATION for sample in samples):
+            kind = self._reader.metadata().database_type
+            raise _unusable(self.name, f"its records ({kind}) have no country, position or provider")
+        return samples
 
 
 class Databases:
@@ -100,8 +116,9 @@ class Databases:
         self.lookup_errors = 0
         self.has_countries = False
         self.has_places = False
-        self.digest = b""
-        self._loaded: list[Database | None] = [None] * len(names)
+        self.digest = b""  # of the contents of all loaded files
+        self._loaded: list[Database | None] = [None] * len(names)  # in the order of `names`; None until read
+        # Finds the location of an address. `_read` replaces it with a cached lookup in the loaded files.
         self.lookup: Callable[[str], Location] = partial(self._lookup, ())
         for index, name in enumerate(names):
             files.add((name,), partial(self._read, index, name), must_exist=must_exist)
@@ -114,6 +131,7 @@ class Databases:
         )
 
     def _read(self, index: int, name: str) -> None:
+        """Load a new version of one file. If that raises `ConfigError`, the former version stays in use."""
         new = Database(name)
         former = self._loaded[index]
         if former and former.has_countries and not new.has_countries:
@@ -127,10 +145,12 @@ class Databases:
         self.digest = b"".join(database.digest for database in loaded)
 
     def _lookup(self, databases: tuple[Database, ...], address: str) -> Location:
+        """The location of an address, each fact from the first database that has it. Damaged records are skipped."""
         parsed = parse_address(address) if databases else None
         if parsed is None:
             return UNKNOWN_LOCATION
         version, number = parsed
+        # The library gets an IPv4 address in dotted form, and an IPv6 address without its zone id ("%eth0").
         plain = ".".join(map(str, number.to_bytes(4))) if version == 4 else address.partition("%")[0]
         found = UNKNOWN_LOCATION
         for database in databases:
@@ -166,6 +186,7 @@ def _location(record: Any) -> Location:
     network = record["traits"] if isinstance(record.get("traits"), dict) else record
     asn = str(network.get("autonomous_system_number") or network.get("asn")).removeprefix("AS")
     provider = network.get("isp") or network.get("autonomous_system_organization") or network.get("as_name")
+    # "ZZ" is the code for an unknown country.
     return Location(
         str(country).upper() if is_code and country != "ZZ" else "",
         parse_position(point.get("latitude", point.get("lat")), point.get("longitude", point.get("lng"))),
@@ -182,7 +203,7 @@ def _anonymous_file() -> IO[bytes]:
 
 
 def _copy(name: str, copy: IO[bytes]) -> bytes:
-    """Copy a file, and return the digest of its contents."""
+    """Copy a file, and return the digest of its contents. Raises `ConfigError` if it is too large or changes."""
     digest = hashlib.sha256()
     with pathlib.Path(name).open("rb") as file:
         before = os.fstat(file.fileno())

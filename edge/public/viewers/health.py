@@ -1,6 +1,9 @@
 """Measures the health of the viewers that one process counts: the main process, or with nginx each worker.
 
 It follows at most `SESSIONS_MAX` sessions, chosen by a hash of their names. All others cost only that hash.
+
+To follow a session is to model its player's buffer from its requests. A survey scales the followed sessions up to all
+viewers. A track is one rendition, and goodput is the rate at which a session receives media.
 """
 
 from collections import Counter, defaultdict
@@ -32,7 +35,7 @@ SESSIONS_MAX = 256
 _TRACKS_MAX = 4096
 _BEHIND_MAX = 32  # segments; after a lower number, the encoder may have started again
 _SILENCE_MAX_S = 45.0  # on a thin path, one segment can take so long
-_STICKY_SHARE = 0.8  # of a viewer's requests; with less, its goodput here varies by chance
+_STICKY_SHARE = 0.8  # of a viewer's requests that come to this node; with less, its goodput varies by chance
 _FAILED_FROM = 400
 _SERVER_ERROR = 500
 _WRONG_RANGE = 416
@@ -75,14 +78,17 @@ class HealthMeter:
         self._sessions: dict[str, SessionHealth] = {}  # by viewer
         self._goodputs: dict[str, Goodput] = {}  # by viewer, if its zone is known; they outlast a silence
         self._mask = 0  # a session is followed if its hash has none of these bits: with 0b11, every fourth
-        self._numbers = BoundedDict[str, _Numbers](_TRACKS_MAX)  # by track
+        self._numbers = BoundedDict[str, _Numbers](_TRACKS_MAX)  # track → its newest segment number
 
     def on_request(self, viewer: str, request: Finished, now: float) -> bool:
-        """Note a viewer's request for an object. If this returns True, `on_segment` has to follow."""
+        """Note a viewer's request for an object. A successful one also ends the viewer's count as refused.
+
+        Returns True if a followed session has got a segment. The caller then has to call `on_segment`.
+        """
         status = request.status
         if status < _FAILED_FROM:
             self._refused.remove(viewer)
-        if hash(viewer) & self._mask:
+        if hash(viewer) & self._mask:  # the session is not followed
             return False
         session = self._sessions.get(viewer) or self._begin(viewer, request, now)
         if session is None or request.kind is Kind.OTHER:
@@ -104,13 +110,14 @@ class HealthMeter:
             goodput.on_segment(segment, request.size_bytes, now)
         cmcd = request.cmcd
         fields = request.cmcd_fields
-        # Parsing takes longer than all the rest, and seldom changes the result.
+        # Parsing CMCD takes longer than all the rest. It matters only if the model's buffer is empty, which the
+        # player's buffer length (bl) may refute, or if the player may report a buffer starvation (bs).
         may_matter = session.is_empty(segment, now) or "bs" in cmcd or "bs" in "".join(fields)
         said = parse(cmcd, fields) if may_matter else NOTHING
         session.on_segment(segment, now, buffer_s=(said.bl or 0) / 1000, has_stalled=said.bs)
 
     def on_refused(self, viewer: str, address: str, user_agent: str, refusal: str, now: float) -> None:
-        """A viewer has got a response with a `Response.refusal`."""
+        """Count a viewer as refused. `refusal` is the `Response.refusal`: overload, location, or a token's fault."""
         if refusal == UNKNOWN:
             reason = "unknown_country"
         elif refusal in (FULL, DEGRADED, *PLACE_REASONS):
@@ -128,7 +135,7 @@ class HealthMeter:
         """The states of all viewers, scaled up from the followed sessions. `is_stuck` gets the path of a playlist."""
         self._forget_silent(now)
         weights = defaultdict[tuple[str, str, State], float](float)
-        playing = dict[str, State]()
+        playing = dict[str, State]()  # the viewers whose goodput is a sample of their network path
         for name, session in self._sessions.items():
             state = self._state(session, now, is_stream_stuck=is_stuck(session.playlist))
             if state in (State.WELL, State.RECOVERED, State.LATE) and name in self._goodputs:
@@ -158,7 +165,8 @@ class HealthMeter:
             self._mask >>= 1
 
     def _samples(self, viewers: Mapping[str, State], now: float) -> Iterator[tuple[NetworkPath, PathStats]]:
-        """For each address, the first of these viewers that can be measured."""
+        """One sample of the network path for each address: that of the first of its viewers with a known goodput."""
+        # This node gets only this share of a viewer's requests, so the goodput is scaled up by it.
         share = self.viewers.share
         networks = set[str]()
         for viewer, state in viewers.items():
@@ -190,19 +198,23 @@ class HealthMeter:
         pattern, number, folder = _names_of(target)
         durations = self.durations()
         duration_s = duration_of(pattern, durations)
-        if 0 < duration_s < ENDED:
+        if 0 < duration_s < ENDED:  # 0: no live playlist lists it; `ENDED`: its stream is over
             step = 1 if sent_at is None else self._step(pattern, number, sent_at)
             return Segment(pattern, duration_s, number, step)
         duration_s = durations.get(folder, 0)  # other media, such as parts, is known by its folder
         return Segment(folder, duration_s) if 0 < duration_s < ENDED else None
 
     def _step(self, track: str, number: int, now: float) -> int:
-        """Note a number of a track. Return the smallest difference that was seen between two."""
+        """Note a segment number of a track, and return the step from one segment's number to the next.
+
+        The step is the smallest difference seen so far, or 1 if there is none yet. It is large if numbers are times.
+        """
         if (seen := self._numbers.get(track)) is None:
             seen = _Numbers(number, 0, now)
             self._numbers.put(track, seen)
         if distance := abs(number - seen.newest):
             seen.step = min(seen.step or distance, distance)
+            # A number far below the newest means that the encoder has started again.
             if number > seen.newest or distance > _BEHIND_MAX * seen.step:
                 seen.newest = number
                 seen.advanced_at = now
@@ -210,6 +222,7 @@ class HealthMeter:
         return seen.step or 1
 
     def _state(self, session: SessionHealth, now: float, *, is_stream_stuck: bool) -> State:
+        """The state of a session, corrected by what is known about its stream: that it has ended, or is stuck."""
         duration_s = duration_of(session.track, self.durations())
         if duration_s == ENDED:
             return State.ENDED

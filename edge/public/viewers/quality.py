@@ -1,6 +1,9 @@
 """Playback quality on one node: evaluates the players' CMCD data, shares it with the cluster, applies agreed caps.
 
 At most `SAMPLES_PER_S` requests per second are evaluated, so the cost does not grow with traffic.
+
+CMCD is the data about playback that players add to their requests (CTA-5004). A place is a zone and a provider (ISP).
+Each node proposes a bitrate cap for each place, and the median of the proposals is applied.
 """
 
 import asyncio
@@ -78,9 +81,9 @@ class QualityMonitor:
             stalls_low=self.config.stalls_low,
             hold_s=self.config.hold_s,
         )
-        self.agreement = CapAgreement(policy)
-        self.meter = QualityMeter(self.config.sessions_min)
-        self.limiter = ReportLimiter()
+        self.agreement = CapAgreement(policy)  # this node's proposals, and the caps in effect
+        self.meter = QualityMeter(self.config.sessions_min)  # averages of the samples, by place
+        self.limiter = ReportLimiter()  # keeps one player or address from outweighing the others
         self._sampler = Sampler(SAMPLES_PER_S)
         self.changes = 0  # of caps
 
@@ -132,6 +135,7 @@ class QualityMonitor:
         return {"self": self.node.member.name, "places": places, "samples": self.meter.samples}
 
     def _place_status(self, place: ZoneIsp, seen: PlaceStats) -> dict[str, Any]:
+        """One entry of `status`: the cluster's statistics of a place, its cap, and this node's proposal."""
         agreed = self.agreement.agreed.get(place)
         proposal = self.agreement.proposals.get(place)
         return {

@@ -58,8 +58,8 @@ class RequestLog:
         )
         self._node = config.node.name
         self._locator = locator
-        self._sample = config.log.access_sample
-        self._shortens = config.log.access_addresses == "short"
+        self._sample = config.log.access_sample  # the share of the viewers whose requests are logged
+        self._shortens = config.log.access_addresses == "short"  # log networks, not addresses
         self._encode = msgspec.json.Encoder().encode
 
     def add(self, request: Finished, ended_s: float, duration_s: float) -> None:
@@ -67,8 +67,10 @@ class RequestLog:
         if request.path.endswith(READY_PATH):  # load balancers ask several times a second
             return
         path = _path(request.path, request.service)
+        # A question of another node is refused like a viewer's request if its clock or key is wrong.
         if request.status >= 400 and path.startswith(QUESTION_PREFIX):
-            return  # a node with a wrong clock or key is taken for a viewer
+            return
+        # The sample is chosen by a hash of the viewer, so that a viewer has all its requests logged, or none.
         if self._sample < 1 and zlib.crc32(request.viewer.encode(errors="replace")) >= self._sample * 2**32:
             return
         second, ms = divmod(round(1000 * ended_s), 1000)
@@ -95,7 +97,7 @@ class RequestLog:
 @lru_cache(maxsize=256)
 def cache_result(cache_status: str, status: int) -> str:
     """hit, stale or miss, by the field Cache-Status of a response; nothing if no cache was asked."""
-    own = cache_status.rpartition(",")[2]
+    own = cache_status.rpartition(",")[2]  # each cache appends an entry, so the last is this node's
     if "; hit" in own:
         return "stale" if "; ttl=-" in own or "; detail=stale" in own else "hit"
     if "; fwd=" not in own:
@@ -104,7 +106,7 @@ def cache_result(cache_status: str, status: int) -> str:
 
 
 def _text(text: str, length_max: int = _TEXT_MAX) -> str:
-    """What a viewer has sent, without tokens and without bytes that are not UTF-8."""
+    """What a viewer has sent, cut to `length_max`, without tokens and without bytes that are not UTF-8."""
     if ".ey" in text or len(text) > _SESSION_ID_CHARACTERS:  # the search is slow, and a UUID has no token
         text = _without_tokens(text[: length_max + _TOKEN_MAX])
     return text[:length_max] if text.isascii() else text[:length_max].encode(errors="replace").decode()

@@ -31,6 +31,7 @@ class PlaceGuard:
         self._restrictions = {
             service.name: Restriction(service) for service in paths.table.services if service.is_restricted
         }
+        # Only for `rules`, which must change when a list does.
         self._lists = hash(
             tuple((service.name, service.allow, service.deny) for service in paths.table.services)
         )
@@ -52,7 +53,7 @@ class PlaceGuard:
                 )
 
     def authorize(self, request: Request) -> Response | None:
-        """The response to a viewer who may not get an object; None for others."""
+        """A 403 response, which is counted, if the viewer's location is excluded from an object; else None."""
         if not self._restrictions:
             return None
         reason = self._refusal(request, self.restricted_by(request.path))
