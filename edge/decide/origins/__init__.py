@@ -7,11 +7,15 @@ rendition. And many errors are no failure at all, because any viewer can request
 So each thing that can fail has its own judge. A judge is told how fills have ended, and answers one question. It
 compares before it blames: a source fails if another one delivers, or if the node's own request fails too.
 
+Two origins are aligned if they give each segment the same media sequence number and name. Players can then change from
+one to the other without noticing.
+
 For example, a stream has segments of 2 s, and its encoder dies just after a segment. The server still answers with
 200, so `choice` sees nothing wrong. After 2.3 s the next segment is late, and `playlist_watch` checks the backup. If
-that has the same numbers and a newer segment, it stands in at once. After 3 s, the stream moves there for all nodes,
-provided that it was seen to advance there. With other numbers, a move interrupts players, so it waits for 10 s.
-The stream returns once the usual origin has been sound and aligned for 30 s.
+that is aligned and has a newer segment, this node serves its playlist at once, without telling other nodes. After 3 s,
+the stream moves there for all nodes, provided that it was seen to advance there. A move to a backup that is not
+aligned interrupts players, so it waits for 10 s. The stream returns once the usual origin has been on time and aligned
+for 30 s.
 
 Read in this order:
 

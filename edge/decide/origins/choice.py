@@ -4,6 +4,8 @@ Of the origins with the lowest priority number that has a usable one, weighted r
 all nodes request a path from the same origin, and its cache is used well. All objects of a live stream come from one
 origin, which `edge.decide.origins.playlist_watch` chooses.
 
+A fill is a request of the cache for an object that it lacks. A drained origin has weight 0, and is avoided.
+
 Each origin has a circuit breaker. A viewer can make requests fail by their URL, and one stream may be off air. So it
 opens only if no connection is possible, or if a probe fails too: the node's own requests for paths that have worked.
 
@@ -49,15 +51,16 @@ class OriginState(CircuitBreaker):
     last_success: float = -math.inf
     failing_since: float = -math.inf
     last_reason: str = ""
-    good_paths: dict[str, str] = field(default_factory=dict)  # the last one of its latest streams
-    probe_at: float = -math.inf  # the next one is not sent before
+    # Stream → the last path that it has served, for probes
+    good_paths: dict[str, str] = field(default_factory=dict)
+    probe_at: float = -math.inf  # the earliest time for the next probe
     requests: int = 0
     checks: int = 0
     checks_failed: int = 0
     failures_by_reason: dict[str, int] = field(default_factory=dict)
     error_ratio: float = 0.0  # of the latest requests, a moving mean
     latency_s: float | None = None  # until a response begins, a moving mean
-    has_news: bool = False  # a request has ended since `take_report`
+    has_news: bool = False  # its health or `good_paths` have changed since `take_report`
 
     @property
     def is_drained(self) -> bool:
@@ -89,7 +92,7 @@ class OriginState(CircuitBreaker):
         return report
 
     def add_report(self, report: OriginState) -> None:
-        """Add the fills of another process."""
+        """Add the result of another process's `take_report`: its counts, and what it has learned about the health."""
         self.requests += report.requests
         for reason, count in report.failures_by_reason.items():
             self.failures_by_reason[reason] = self.failures_by_reason.get(reason, 0) + count
@@ -117,7 +120,11 @@ class OriginState(CircuitBreaker):
         )
 
     def merge(self, other: Health) -> None:
-        """Learn from another process: a success in either ends a row of failures, and else the longer pause counts."""
+        """Combine this circuit breaker with that of the same origin in another process of the node.
+
+        A success there that is newer than the first failure here closes the breaker. Failures there are taken over if
+        they began after the last success, and have led to a later end of the pause, or are more.
+        """
         if other.last_success > max(self.last_success, self.failing_since):
             self.on_success()
         self.add_good_paths(other.good_paths)
@@ -197,7 +204,11 @@ class OriginPool:
         state.on_success()
 
     def on_failure(self, state: OriginState, reason: str, now: float, *, is_confirmed: bool = True) -> None:
-        """A request has failed. Unless that is confirmed, its URL may be the cause, and `begin_probe` has to follow."""
+        """Record a failed request. A confirmed failure is the origin's fault, and may pause it.
+
+        An unconfirmed one may be due to the URL that a viewer has chosen. It is only counted, and the caller then asks
+        `begin_probe` whether to test the origin.
+        """
         state.failures_by_reason[reason] = state.failures_by_reason.get(reason, 0) + 1
         state.last_failure = now
         state.last_reason = reason
@@ -221,7 +232,7 @@ class OriginPool:
         return state.failures_in_row >= self._config.failures
 
     def begin_probe(self, state: OriginState, now: float) -> bool:
-        """Whether to send a probe now. It decides whether an origin whose requests keep failing is paused."""
+        """Whether to probe an origin whose requests keep failing. If so, the next probe waits for `_PROBE_EVERY_S`."""
         due_at = max(state.probe_at, state.paused_until or -math.inf)
         if not self.is_suspect(state) or now < due_at:
             return False
@@ -236,7 +247,7 @@ class OriginPool:
         return []
 
     def on_failed_probe(self, state: OriginState, now: float) -> None:
-        """All requests of a probe have failed. That counts unless a fill has succeeded meanwhile."""
+        """All requests of a probe have failed. Pause the origin, unless it is paused or a fill has succeeded since."""
         is_paused = state.paused_until is not None and now < state.paused_until
         if self.is_suspect(state) and not is_paused:
             state.has_news = True
@@ -280,7 +291,7 @@ class OriginPool:
 
 
 def _state_of(server: OriginServer, known: OriginState | None) -> OriginState:
-    """The state of a server. Another pool may use the same one with other numbers, so that needs a copy."""
+    """The state of a server. It is copied if the priority or weight differs, since another pool may use `known`."""
     if known is None:
         return OriginState(server=server)
     if known.server == server:

@@ -6,6 +6,9 @@
 3. Once the delays have used up the buffers of players, the highest renditions that are late are withdrawn, until the
    others arrive in time. What is on its way for them is aborted. This comes last, because some players never return.
 
+The second request of step 1 is called a race, and the test of the link a probe. A withdrawn rendition is no longer
+offered to players. If a node has several processes, one of them decides on withdrawals, and the others report to it.
+
 Nodes need not agree on this, or know the bandwidth of the link: all nodes behind it see the same segments arrive late.
 Times are monotonic seconds.
 """
@@ -106,23 +109,24 @@ class OriginLink:
     """The way from one node to the origins of one service. It keeps each remedy for at least `dwell_s`."""
 
     def __init__(self, dwell_s: float) -> None:
-        self.prefers_detour = False
-        self.withdrawn: dict[str, float] = {}  # measured kbit/s by playlist
-        self._races = _Backoff(dwell_s)
-        self._race_at = -math.inf
-        self._racing = 0
-        self._probes = _Backoff(dwell_s)
-        self._probe_at = math.inf
+        self.prefers_detour = False  # whether media are fetched through another zone
+        self.withdrawn: dict[str, float] = {}  # playlist of a withdrawn rendition → its measured kbit/s
+        self._races = _Backoff(dwell_s)  # the pause after a race that the second request has lost
+        self._race_at = -math.inf  # the earliest time for the next race
+        self._racing = 0  # races in progress
+        self._probes = _Backoff(dwell_s)  # the pause between probes during a detour
+        self._probe_at = math.inf  # the earliest time for the next probe
+        # The time without slow segments before a rendition is restored
         self._restores = _Backoff(2 * dwell_s)
-        self._direct_until = -math.inf
-        self._largest_bytes = 0  # since the last probe
-        self._late: dict[tuple[str, float], ArrivingSegment] = {}  # recent ones, by playlist and start
-        self._withdrew_at = -math.inf
-        self._late_at = -math.inf
-        self._slow_at = -math.inf
-        self._used_at = -math.inf
-        self._unreported = deque[ArrivingSegment](maxlen=WITHDRAWN_MAX)  # late ones
-        self._detours: dict[int, bool] = {}  # by process
+        self._direct_until = -math.inf  # until then, media bypass the shield zone
+        self._largest_bytes = 0  # of the largest segment since the last probe
+        self._late: dict[tuple[str, float], ArrivingSegment] = {}  # recent late ones, by playlist and start
+        self._withdrew_at = -math.inf  # when renditions were last withdrawn
+        self._late_at = -math.inf  # when segments were last late repeatedly
+        self._slow_at = -math.inf  # when a segment was last slow
+        self._used_at = -math.inf  # when a live segment last began to arrive
+        self._unreported = deque[ArrivingSegment](maxlen=WITHDRAWN_MAX)  # late ones since `take_report`
+        self._detours: dict[int, bool] = {}  # process → whether it prefers the detour
 
     @property
     def verdict(self) -> LinkVerdict:
@@ -223,7 +227,11 @@ class OriginLink:
         self._probes.tried_at = now
 
     def update(self, has_lower: Callable[[str], bool], now: float) -> None:
-        """Withdraw or restore renditions; `has_lower` says whether the players of a playlist have a lower one."""
+        """Withdraw or restore renditions.
+
+        `has_lower` says whether the players of a playlist have a lower rendition to change to. Only then is it
+        withdrawn.
+        """
         self._forget_if_idle(now)
         if self._do_players_stall():
             self._withdraw([segment for segment in self._late.values() if has_lower(segment.playlist)], now)
@@ -252,7 +260,7 @@ class OriginLink:
 
     def _withdraw(self, late: list[ArrivingSegment], now: float) -> None:
         """Withdraw the highest of the late renditions, and those with a similar bitrate."""
-        self._late = {}
+        self._late = {}  # the next withdrawal needs new late segments
         if not late or len(self.withdrawn) >= WITHDRAWN_MAX:
             return
         highest = max(late, key=lambda segment: segment.kbps)

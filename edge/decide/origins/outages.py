@@ -2,6 +2,8 @@
 
 One stream that works shows that the origins of its service work, and that this node reaches them. So a channel that is
 off air says nothing about the other channels. Objects that belong to no known stream count by their folder.
+
+A fill is a request of the cache for an object that it lacks. During an outage, stale copies are served.
 """
 
 import math
@@ -47,14 +49,15 @@ class Outages:
     """The outages that one node sees. Times are monotonic seconds."""
 
     def __init__(self, config: MonsoonConfig) -> None:
-        self._share_min = config.origin_failures  # of failed fills, from which a stream has an outage
+        self._share_min = config.origin_failures  # share of failed fills at or above which there is an outage
         self._hold_s = _HOLD_DWELLS * config.dwell_s  # for which an outage outlasts the failures
-        self._latest = FillCounts(Counter(), Counter())
-        self._total = FillCounts(Counter(), Counter())
+        self._latest = FillCounts(Counter(), Counter())  # the fills since the last update
+        self._total = FillCounts(Counter(), Counter())  # the sums of `_window`
+        # The fills of each update in the last `WINDOW_S`
         self._window: deque[tuple[float, FillCounts]] = deque()
-        self._failing_until = -math.inf
-        self._until: dict[Stream, float] = {}
-        self.failed_share = 0.0  # of the fills in the window, for the stream with the smallest share
+        self._failing_until = -math.inf  # see `is_failing`
+        self._until: dict[Stream, float] = {}  # stream or service with an outage → when that ends
+        self.failed_share = 0.0  # of the fills in the window, for the stream that works best
 
     @property
     def has_any(self) -> bool:
@@ -104,7 +107,7 @@ class Outages:
                     self._until[stream] = now + self._hold_s
             elif is_service and share < self._share_min / 2:  # one of its streams works, which ends the hold
                 self._until.pop(stream, None)
-        # The node fails if even its best stream does. Between the two shares, the last verdict holds.
+        # The node fails if even its best stream does. Between the two thresholds, nothing changes (hysteresis).
         self.failed_share, failures = min(services.values(), default=_Share(0.0, 0))
         if self.failed_share >= _FAILING_SHARE and failures >= _FAILURES_MIN:
             self._failing_until = now + _FAILING_MAX_S
@@ -119,7 +122,7 @@ class Outages:
             self._latest.failed[stream] += failed
 
     def _advance(self, now: float) -> None:
-        """Move the window, and keep its totals."""
+        """Add the latest fills to the window, drop those older than `WINDOW_S`, and update the totals."""
         latest = self.take_fills()
         self._window.append((now, latest))
         ended = self._total.ended + latest.ended

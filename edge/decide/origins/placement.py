@@ -69,10 +69,12 @@ def fill_sources(
     """
     me = view.node(view.self_name)
     zone = me.member.zone if me else ""
+    # A request that has come from another zone goes to no further node, which rules out loops.
     if me is None or (hops and not _all_in_zone(zone, hops, view)):
         yield ORIGIN
         return
-    is_in_shield = shield_zone != "" and zone == shield_zone
+    is_in_shield = shield_zone != "" and zone == shield_zone  # this node is in the shield zone
+    # It fetches through the shield zone
     is_shielded = shield_zone not in ("", zone) and order is not Order.DIRECT
     if len(hops) >= HOPS_MAX:
         if is_shielded:
@@ -103,6 +105,7 @@ def fill_sources(
     yield from (_source(node) for node in elsewhere[: _DETOURS_MAX if order is Order.DETOUR else 1])
     if not is_origin_first:
         yield from (*successor, ORIGIN)
+    # Last, further nodes of the zone, which may reach the origin although this one does not.
     yield from (replace(_source(node), is_extra=True) for node in others[:_HELPERS_MAX])
 
 

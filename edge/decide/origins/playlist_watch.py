@@ -1,5 +1,15 @@
 """Watches one playlist at all origins, and says which of them to ask.
 
+Terms:
+
+- "Numbers" are media sequence numbers, or the times of DASH. Two origins are aligned if they give each segment the same
+  number and name, so that players can change between them.
+- A `Timeline` describes the end of one version of the playlist. It is blank if it goes on without media.
+- A `Sighting` is what one origin has answered lately, and `Served` is what viewers have got.
+- The usual origin is the first in rank. A `Move` tells all nodes to use another one for the stream. A stand-in is an
+  origin that only this node asks, for the moment, in place of the current one.
+- `..._TARGETS` are times in target durations of the playlist.
+
 The playlist comes from one origin, the current one. If that is in trouble, the node checks the others, in three steps:
 
 1. A segment is late, or the playlist is blank, is missing, has ended or has other numbers. An aligned origin that has
@@ -24,7 +34,7 @@ from enum import Enum
 from msgspec.structs import replace
 
 from edge.decide.origins.moves import Move, StreamFault
-from edge.decide.origins.sightings import NewestSegment, Output, Served, Sighting, Stuck
+from edge.decide.origins.sightings import NewestSegment, SegmentProgress, Served, Sighting, Stuck
 from edge.decide.origins.timelines import (
     BREAK_MAX_S,
     DEAD_TARGETS,
@@ -42,7 +52,7 @@ _OTHERS_MAX = 3  # origins in one check
 _JUST_SEEN_S = 0.1  # answers that are so close count as simultaneous
 _OLD_S = 1.0  # if the last fill is so much later than the origin's last answer, it came from another node
 _FORGET_S = 3 * CHECK_MAX_S  # what an origin did before says nothing about its encoder now
-_LEVEL_CHECKS = 2  # in a row, before a return: viewers would wait for an origin that lags
+_CAUGHT_UP_CHECKS = 2  # in a row, before a return: viewers would wait for an origin that lags
 _SHORTER = 0.9  # than usual, as a share of the duration of segments
 _UNKNOWN = Timeline()
 
@@ -60,20 +70,21 @@ class PlaylistWatch:
 
     def __init__(self, path: str) -> None:
         self.path = path
-        self.current = ""  # empty until this node asks an origin itself
+        self.current = ""  # the origin in use; empty until this node asks one itself
         self.used_at = -math.inf  # when a fill last ended
-        self.served = Served()
+        self.served = Served()  # the version that viewers get
         self.role = Role.MAIN
         self.is_alternative = False  # it may have gaps in a sound stream, as a commentary has in a break
         self.is_of_viewer = False  # viewers choose the query or header fields of its requests
         # By origin, while it is in trouble: whether the node's own request has confirmed or refuted that
         self._confirmed: dict[str, bool] = {}
-        self._sightings: dict[str, Sighting] = {}
-        self._outputs: dict[str, Output] = {}  # by origin, if it is an MPD without a timeline
-        self._bad_at: dict[str, float] = {}  # when each was last found in trouble
-        self._checked_at = -math.inf
+        self._sightings: dict[str, Sighting] = {}  # origin → its latest answers
+        # Only for an MPD that lists no segments: origin → whether its encoder still writes them
+        self._progress: dict[str, SegmentProgress] = {}
+        self._bad_at: dict[str, float] = {}  # origin → when it was last found in trouble
+        self._checked_at = -math.inf  # when `begin_check` last began a check
         # By origin: the latest version with segments of the usual duration, and when it was seen
-        self._longest: dict[str, tuple[Timeline, float]] = {}
+        self._usual_durations: dict[str, tuple[Timeline, float]] = {}
 
     def choose(self, origins: Sequence[str], move: Move | None, now: float) -> str:
         """The origin to ask: the current one or its stand-in. The watch first follows `move`, if it may."""
@@ -83,22 +94,23 @@ class PlaylistWatch:
         return self._stand_in(origins, now) or self.current
 
     def on_answer(self, origin: str, timeline: Timeline, now: float, unmodified_s: float = 0.0) -> None:
-        """An origin has the playlist. `unmodified_s` is its age by its header."""
+        """Record the playlist that an origin has sent. `unmodified_s` is its age by its Last-Modified header."""
         seen = self._sighting(origin, now)
         timeline = self._with_usual_durations(origin, timeline, now)
-        timeline = self._with_output(origin, timeline, now)
+        timeline = self._with_missing_segments(origin, timeline, now)
         seen.on_answer(timeline, self.served, unmodified_s, is_current=origin == self.current)
         if not seen.trouble:
             self._confirmed.pop(origin, None)
+        # Remember the trouble, so that the stream does not move or return to this origin too soon.
         if seen.problem or (seen.is_standing and origin != self.current):
             self._bad_at[origin] = now
 
     def on_newest_segment(self, origin: str, newest: NewestSegment | None, now: float) -> None:
         """The node has asked an origin for the segments of an MPD without a timeline. None: no clear result."""
-        if output := self._output(origin, now):
-            output.on_newest(newest, now)
+        if progress := self._recent_progress(origin, now):
+            progress.on_newest(newest, now)
         elif newest:
-            self._outputs[origin] = Output(newest, now, now)
+            self._progress[origin] = SegmentProgress(newest, now, now)
 
     def on_problem(self, origin: str, problem: StreamFault, now: float) -> None:
         """Record that an origin lacks the playlist, or fails."""
@@ -113,21 +125,29 @@ class PlaylistWatch:
         self._bad_at[origin] = now
 
     def on_served(self, origin: str, timeline: Timeline, at: float, *, from_peer: bool) -> None:
-        """A fill has ended with a version that an origin had at the time `at`."""
+        """Record the version that a fill has brought for viewers, which `origin` had at the time `at`.
+
+        `from_peer` says that it came through another node. A version of a substitute origin is ignored unless viewers
+        can go on with it.
+        """
         served = self.served
         timeline = self._with_usual_durations(origin, timeline, at)
-        timeline = self._with_output(origin, timeline, at)
-        served.on_fill(StreamFault.FROZEN, at)
+        timeline = self._with_missing_segments(origin, timeline, at)
+        served.on_fill(StreamFault.FROZEN, at)  # `FROZEN` only says that the fill had a playlist
         is_substitute = not from_peer and origin != self.current  # it was only asked because a request failed
         if is_substitute and not (served.timeline and served.can_continue(origin, timeline, at)):
             return
         if served.on_version(origin, timeline, at) is Version.RESTARTED and origin in self._sightings:
+            # Viewers now have the new numbers, so these are no longer a fault of the origin.
             self._sightings[origin].accept()
         if from_peer and not served.trouble:
             self._confirmed.pop(origin, None)
 
     def needs_own_request(self, origin: str) -> bool:
-        """Whether the playlist is in trouble at an origin, and only an own request can show that its stream is too."""
+        """Whether the playlist is in trouble at an origin, and only an own request can show that its stream is too.
+
+        An own request is one that the node sends itself, without the query and header fields of a viewer.
+        """
         if self.role is Role.AUXILIARY or not self._latest(origin).trouble:
             return False
         return self.is_of_viewer or (self.role is Role.UNKNOWN and not self._confirmed.get(origin))
@@ -231,6 +251,7 @@ class PlaylistWatch:
             other for name, other in self._sightings.items() if name != self.served.origin and other.is_live
         ]
         give_up_in_s = seen.good_at + self._after_targets_s(GIVE_UP_TARGETS) - self._checked_at
+        # If no live backup is aligned, a move has to wait for `GIVE_UP_TARGETS`.
         if live and give_up_in_s > 0 and not any(self._is_aligned(other, seen) for other in live):
             pause_s = min(CHECK_MAX_S, give_up_in_s)  # the stream cannot move sooner
         elif any(other.is_unproven for other in live):
@@ -253,7 +274,10 @@ class PlaylistWatch:
         return bool(seen.trouble) or now - seen.good_at >= self._timeline.lead_s + self._timeline.segment_s
 
     def begin_check(self, origins: Sequence[str], move: Move | None, now: float) -> list[str]:
-        """The origins to check now; empty if no check is due."""
+        """The origins whose playlists to request now; empty if no check is due. Notes the time of the check.
+
+        Of many backups, the `_OTHERS_MAX` that were seen longest ago are checked.
+        """
         if self._only_follows:
             return []
         if self.check_in_s(now) <= 0:  # the current origin is in trouble: look for a backup
@@ -277,7 +301,10 @@ class PlaylistWatch:
     def decide(
         self, origins: Sequence[str], move: Move | None, now: float, wall: float, *, is_own: bool
     ) -> Move | None:
-        """The new move to announce after a check, if any. `move` is in force; `is_own` if this node has made it."""
+        """The new move to announce after a check, if any. `move` is in force; `is_own` if this node has made it.
+
+        `wall` is `now` as Unix time, which moves carry because other nodes read them.
+        """
         seen = self._sightings.get(self.current)
         if seen and (reason := seen.trouble):
             return self._leave(reason, origins, move, now, wall)
@@ -296,14 +323,16 @@ class PlaylistWatch:
             return None
         # Another process of the node may have seen the trouble, and this watch not yet.
         sound_s = min(at_usual.seen_at - self._bad_at.get(usual, -math.inf), wall - move.since)
-        if sound_s >= RETURN_S and at_usual.level_checks >= _LEVEL_CHECKS:
+        if sound_s >= RETURN_S and at_usual.level_checks >= _CAUGHT_UP_CHECKS:
             return replace(move, to="", left=move.to, aligned=True)
+        # It is too early to return. But the usual origin now continues what viewers have, so the move is aligned.
         return None if move.aligned else replace(move, aligned=True)
 
     def _may_follow(self, wanted: str, move: Move | None, now: float) -> bool:
         """Whether to change to the origin that the cluster wants. Not if this watch has lately seen trouble there."""
         seen = self._sightings.get(self.current)
         other = self._sightings.get(wanted)
+        # Always follow if this track only follows, if the trouble was one viewer's, or if an operator has chosen.
         if self.role is Role.AUXILIARY or self._is_refuted(wanted) or (move and move.is_chosen):
             return True
         if move and not move.aligned and seen and seen.trouble and other and other.is_live:
@@ -317,7 +346,10 @@ class PlaylistWatch:
     def _leave(
         self, reason: StreamFault, origins: Sequence[str], move: Move | None, now: float, wall: float
     ) -> Move | None:
-        """Move the stream, if the current origin has been in trouble for long enough and a backup advances."""
+        """Change to a backup and return that move, if the current origin has been in trouble for long enough.
+
+        Returns None if it is too early, or if no backup was seen to advance.
+        """
         if (backup := self._best_backup(origins, move, now)) is None:
             return None
         left = self.current
@@ -337,14 +369,18 @@ class PlaylistWatch:
         return Move(backup, left, reason, self.path, round(wall - now + seen.good_at, 1), aligned)
 
     def _best_backup(self, origins: Sequence[str], move: Move | None, now: float) -> str | None:
-        """Of the backups that disturb viewers least, the first that was seen to advance; None if none was."""
+        """Of the backups that disturb viewers least, the first that was seen to advance; None if none was.
+
+        Best are aligned backups that do not lag, then aligned ones, then any that are live.
+        """
         seen = self._sightings[self.current]
         live = [other for other in self._backups(origins, now) if other.is_live]
         aligned = [other for other in live if self._is_aligned(other, seen)]
         up_to_date = [other for other in aligned if other.level_checks]
         best = up_to_date or aligned or live
         for other in best:
-            # The current origin must have had its chance since. After an outage of both, either may be asked first.
+            # The current origin must have been asked again since the backup was seen to advance. Otherwise both may
+            # have recovered from one outage, and the backup was merely asked first.
             if other.proven_at <= seen.seen_at + _JUST_SEEN_S:
                 return other.origin
         if move and move.playlist == self.path and any(other.origin == move.to for other in best):
@@ -391,13 +427,13 @@ class PlaylistWatch:
 
         Else the first segment of the programme, say of 6 s after ads with segments of 2 s, would seem late.
         """
-        longest, at = self._longest.get(origin, (timeline, now))
+        longest, at = self._usual_durations.get(origin, (timeline, now))
         is_short = (
             timeline.segment_s < _SHORTER * longest.segment_s
             or 0 < timeline.part_s < _SHORTER * longest.part_s
         )
         if not is_short or now - at > BREAK_MAX_S or longest.end is None:
-            self._longest[origin] = timeline, now
+            self._usual_durations[origin] = timeline, now
             return timeline
         return timeline._replace(
             target_s=max(timeline.target_s, longest.segment_s),
@@ -405,17 +441,25 @@ class PlaylistWatch:
             part_s=timeline.part_s and max(timeline.part_s, longest.part_s),
         )
 
-    def _output(self, origin: str, now: float) -> Output | None:
-        output = self._outputs.get(origin)
-        return output if output and now - output.seen_at <= _FORGET_S else None
+    def _recent_progress(self, origin: str, now: float) -> SegmentProgress | None:
+        progress = self._progress.get(origin)
+        return progress if progress and now - progress.seen_at <= _FORGET_S else None
 
-    def _with_output(self, origin: str, timeline: Timeline, now: float) -> Timeline:
-        """Set `lacks_segments` of an MPD that lists no segments, by what requests for them have shown."""
-        if not (timeline.is_live and timeline.end is None and (output := self._output(origin, now))):
+    def _with_missing_segments(self, origin: str, timeline: Timeline, now: float) -> Timeline:
+        """Mark an MPD that lists no segments as `lacks_segments` if the origin's encoder has stopped writing them.
+
+        Such an MPD stays the same when its encoder stops, so only the node's own requests for segments can tell. Any
+        other playlist is returned unchanged.
+        """
+        lists_no_segments = timeline.end is None
+        if not (timeline.is_live and lists_no_segments and (progress := self._recent_progress(origin, now))):
             return timeline
+        # A segment that is behind the clock may be from an encoder that lags, or from a dead one. The origin in use
+        # gets time to show which. A backup counts as stopped until a newer segment appears, so that the stream does
+        # not move to a dead encoder.
         is_used = origin in (self.current, self.served.origin)
         return timeline._replace(
-            lacks_segments=output.has_stopped(timeline.segment_s, needs_proof=not is_used)
+            lacks_segments=progress.has_stopped(timeline.segment_s, must_have_advanced=not is_used)
         )
 
     def _latest(self, origin: str) -> Sighting | Served:
@@ -473,14 +517,16 @@ class PlaylistWatch:
         return backups
 
     def _adopt(self, origin: str, origins: Sequence[str]) -> None:
-        """Make an origin the current one. Its numbers count from now on."""
+        """Make an origin the current one, and accept its numbers. Forget the origins that are not in `origins`."""
         self.current = origin
         self._sightings = {name: sighting for name, sighting in self._sightings.items() if name in origins}
         self._bad_at = {name: at for name, at in self._bad_at.items() if name in origins}
-        self._outputs = {name: output for name, output in self._outputs.items() if name in origins}
-        self._longest = {name: longest for name, longest in self._longest.items() if name in origins}
+        self._progress = {name: progress for name, progress in self._progress.items() if name in origins}
+        self._usual_durations = {
+            name: longest for name, longest in self._usual_durations.items() if name in origins
+        }
         if origin != self.served.origin:
-            self.served.timeline = None
+            self.served.timeline = None  # its versions are not compared with those of the former origin
         if seen := self._sightings.get(origin):
             seen.accept()
 

@@ -86,9 +86,12 @@ def stream_of(path: str) -> str:
 def _rows(
     view: ClusterView, now: float, paths_in: Callable[[Report[TopSegments]], TopSegments]
 ) -> Iterator[_Row]:
-    """The reports that count. An outdated one has the share exp(-outdated_s / `FADE_S`): 37% after 15 s."""
+    """Yield a `_Row` for each node whose report counts. `paths_in` selects the list of paths in a report.
+
+    An outdated report counts with the share exp(-outdated_s / `FADE_S`): 37% after 15 s.
+    """
     me = view.node(view.self_name)
-    weights: dict[tuple[str, str, str], float] = {}
+    weights: dict[tuple[str, str, str], float] = {}  # `_weight` by audience, which many nodes share
     for node in view.nodes:
         member = node.member
         top = node.top

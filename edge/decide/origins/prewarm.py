@@ -1,4 +1,8 @@
-"""What to fetch before viewers of this node request it: the starts of rising streams, and popular rewinds."""
+"""What to fetch before viewers of this node request it: the starts of rising streams, and popular rewinds.
+
+A stream's start is what a new viewer requests first. Its score is the rate at which sessions begin, weighted by how
+similar their viewers are to those of this node. A rewind is an older segment to which viewers jump back.
+"""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -45,7 +49,10 @@ class _Rise:
     ready_until: float = 0.0
 
     def update(self, score: float, now: float) -> bool:
-        """Take a new score, and return whether it is a rise: after one to 10, the next is one to 15."""
+        """Record a score, and return whether it is a rise: at least `_RISE` times the baseline.
+
+        A rise becomes the new baseline. So after a rise to 10, the next one needs 15.
+        """
         if score < self.baseline:
             self.baseline += (score - self.baseline) * (now - self.seen_at) / _FALL_S
         self.seen_at = now

@@ -1,4 +1,8 @@
-"""What a node has seen of one playlist: at an origin, and in what its viewers get. Times are of a monotonic clock."""
+"""What a node has seen of one playlist: at an origin, and in what its viewers get. Times are of a monotonic clock.
+
+A `Timeline` describes the end of one version of the playlist. "Numbers" are its media sequence numbers, or the times
+of DASH. Viewers can go on with a version only if its numbers and names continue those that they have.
+"""
 
 import math
 from dataclasses import dataclass
@@ -38,16 +42,16 @@ NO_SEGMENT = NewestSegment("", is_on_time=False)  # the origin has none of those
 
 
 @dataclass(slots=True)
-class Output:
-    """Whether the encoder of an MPD without a timeline writes segments. It may lag, as long as it goes on."""
+class SegmentProgress:
+    """Whether the encoder of an MPD that lists no segments still writes them. It may lag, as long as it goes on."""
 
     newest: NewestSegment
-    seen_at: float
+    seen_at: float  # when the node last requested segments to find out
     since: float  # when `newest` was first seen
-    has_advanced: bool = False
+    has_advanced: bool = False  # a newer segment has appeared since the first request
 
     def on_newest(self, newest: NewestSegment | None, now: float) -> None:
-        """Record a probe. After one without a clear result (None), the time since the last one does not count."""
+        """Record the newest segment that a request has found. None: no clear result, so that time does not count."""
         if newest is None:
             self.since += now - self.seen_at
         else:
@@ -57,11 +61,14 @@ class Output:
             self.newest = newest
         self.seen_at = now
 
-    def has_stopped(self, segment_s: float, *, needs_proof: bool) -> bool:
-        """Whether it writes nothing; with `needs_proof`, also if it lags and has not been seen to advance."""
+    def has_stopped(self, segment_s: float, *, must_have_advanced: bool) -> bool:
+        """Whether the encoder is behind the clock, and has written nothing for `DEAD_TARGETS` segment durations.
+
+        With `must_have_advanced`, one that is behind also counts as stopped until it has been seen to write a segment.
+        """
         if self.newest.is_on_time:
             return False
-        if needs_proof and not self.has_advanced:
+        if must_have_advanced and not self.has_advanced:
             return True
         return self.seen_at - self.since >= DEAD_TARGETS * segment_s
 
@@ -82,7 +89,7 @@ class Served:
         self.problem = problem
 
     def on_version(self, origin: str, timeline: Timeline, at: float) -> Version:
-        """Take over a version, unless it is outdated."""
+        """Make a version the one that viewers get, unless it is outdated. Return how it relates to the former one."""
         old = self.timeline
         version = Version.NEWER
         if old:
@@ -146,7 +153,7 @@ class Sighting:
     latest: Timeline | None = None  # of the latest answer that had one, which may be outdated
     problem: StreamFault | None = None  # of the latest answer, other than standing still
     proven_at: float = math.inf  # when it was first seen to advance, since it last failed or stood still
-    level_checks: int = 0  # answers in a row that were not behind what viewers have
+    level_checks: int = 0  # answers in a row that did not lag behind what viewers have
 
     @property
     def is_standing(self) -> bool:
@@ -177,7 +184,10 @@ class Sighting:
         return self.problem or (StreamFault.FROZEN if self.is_standing else None)
 
     def on_answer(self, timeline: Timeline, served: Served, unmodified_s: float, *, is_current: bool) -> None:
-        """Judge the version that the origin had at `seen_at`. `unmodified_s` is its age by its header."""
+        """Record the version that the origin had at `seen_at`, and set `problem` by comparing it with `served`.
+
+        `unmodified_s` is its age by its Last-Modified header. `is_current` says that this is the origin in use.
+        """
         advanced_before = self.advanced_at
         failure_before = self.problem if self.has_nothing else None
         was_live = any(version and version.is_live for version in (self.timeline, served.timeline))
@@ -193,7 +203,7 @@ class Sighting:
             self.problem = StreamFault.RESTARTED
         is_behind = served.timeline is not None and served.timeline.is_after(timeline)
         if is_current and is_behind and not self.problem:
-            # Viewers have got more from a stand-in. The origin has not recovered until it has caught up.
+            # Viewers have got newer segments from a backup. The origin has not recovered until it has caught up.
             self.advanced_at = advanced_before
             self.problem = failure_before
         elif is_progress and not self.problem:
@@ -201,19 +211,26 @@ class Sighting:
         self.level_checks = 0 if is_behind else self.level_checks + 1
 
     def accept(self) -> None:
-        """Its numbers count from now on."""
+        """Accept the origin's numbers although they may be new, because viewers get them from now on."""
         self.good_at = self.advanced_at
         self.problem = None
 
     def _advance(self, timeline: Timeline, unmodified_s: float) -> bool:
-        """Take over a version, unless it is outdated. Returns whether it is the first, or shows progress."""
+        """Store a version, unless it is outdated. Return whether it is the first one, or counts as progress.
+
+        A playlist that is not live is not expected to grow. So each answer with one counts as progress, or the origin
+        would seem frozen.
+        """
         old = self.timeline
         now = self.seen_at
         if old and compare(timeline, old, now - self.advanced_at) is Version.OUTDATED:
             return False
         self.timeline = timeline
-        if old is None:  # there is nothing to compare, so only the header tells when it last advanced
-            self.advanced_at = now - (unmodified_s if timeline.is_live and timeline.end is not None else 0.0)
+        if old is None:
+            # There is nothing to compare, so only its age tells when it last advanced. That holds only for a live
+            # playlist that lists its segments: any other stays unmodified although all is well.
+            changes_with_each_segment = timeline.is_live and timeline.end is not None
+            self.advanced_at = now - (unmodified_s if changes_with_each_segment else 0.0)
         elif _has_new_media(timeline, old) or not timeline.is_live:
             self.advanced_at = now
             self.proven_at = min(now, self.proven_at)

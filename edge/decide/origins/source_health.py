@@ -3,6 +3,9 @@
 Only a comparison tells that a source fails: another one delivered an object that it did not. If the origin is down for
 everybody, all sources fail alike. Nodes then still ask the owner of an object, so that the origin gets few requests
 when it returns.
+
+The shield is a zone through which all other zones fetch from the origin. A held request is one that a source may delay
+on purpose. To hedge is to ask a second source because the first is slow; the patience is the time until then.
 """
 
 import random
@@ -103,7 +106,7 @@ class SourceHealth:
         self._breakers: dict[str, CircuitBreaker] = {}  # of sources that failed since they last answered
         self._hedges = TokenBucket(0.0, _HEDGES_BURST, now=0.0)  # grows with each fill, and not with time
         self._delay = _Delay()
-        self._origin_rtt_s: float | None = None  # its fastest answer
+        self._origin_rtt_s: float | None = None  # the origin's fastest answer, at most `RTT_MAX_S`
         self.shield = ShieldHealth(self.config, self.rng)
 
     @property
@@ -125,7 +128,10 @@ class SourceHealth:
             breaker.on_request(now)
 
     def on_answer(self, source: str, took_s: float, worse: Iterable[str], now: float) -> None:
-        """Record an answer. The sources in `worse` were asked earlier, and have failed or not answered yet."""
+        """Record an answer: close the source's circuit breaker, and add to the budget for hedging.
+
+        The sources in `worse` were asked earlier, and have failed or not answered yet. Each of them gets a failure.
+        """
         self._hedges.add(self.hedged_share)
         self._breakers.pop(source, None)
         self._delay.add(took_s)

@@ -3,6 +3,9 @@
 A playlist must not go back because an origin or a node answers that lags (RFC 8216 §6.2.2). But an encoder that
 restarts begins again with low numbers, and a backup encoder may have numbers of its own. So a version is withheld
 only while all signs agree that it is older, and one of the same origin only until its encoder would count as dead.
+
+"Numbers" are media sequence numbers, or the times of DASH. Two origins are aligned if they give each segment the same
+number and name. "Dates" are those of EXT-X-PROGRAM-DATE-TIME. `..._TARGETS` are times in target durations.
 """
 
 import math
@@ -80,7 +83,7 @@ def continues(new: Timeline, old: Timeline, stalled_s: float) -> bool:
     """
     if new.epoch != old.epoch or new.is_empty:
         return False
-    if new.end is None or old.end is None:
+    if new.end is None or old.end is None:  # one lists no segments, so there are no numbers to compare
         return True
     if new.epoch:  # two MPDs that count seconds from the same moment
         return old.end - old.lead_s - new.end <= _LAG_MAX_S
@@ -105,6 +108,7 @@ def extends(new: Timeline, old: Timeline, stalled_s: float) -> bool:
         return False
     if (has_same_name := _has_same_name(new, old)) is not None:
         return has_same_name
+    # No name can be compared. So it must not have added more segments than fit into the time.
     return new.end - old.end <= _NEAR + stalled_s / _SHORTEST_S
 
 
@@ -144,7 +148,7 @@ def compare(new: Timeline, old: Timeline, stalled_s: float, *, is_other_origin: 
         return doubtful
     if not new.is_live:
         return Version.NEWER
-    if new.epoch != old.epoch:
+    if new.epoch != old.epoch:  # the encoder of an MPD has another start time
         return Version.RESTARTED if new.epoch > old.epoch or new.published > old.published else doubtful
     if new.period_s > old.period_s:
         return Version.NEWER
@@ -192,12 +196,13 @@ def is_aligned(timeline: Timeline, other: Timeline) -> bool:
     """Whether two origins, asked at the same time, mean the same segment by a number. Stricter than `continues`."""
     if not (continues(timeline, other, 0.0) or continues(other, timeline, 0.0)):
         return False
-    if timeline.epoch or timeline.end is None or other.end is None:
+    if timeline.epoch or timeline.end is None or other.end is None:  # only HLS has numbers to compare
         return True
     ahead = int(timeline.end) - int(other.end)
     if timeline.ends_at and other.ends_at:
+        # The difference in numbers must match the difference in dates, within one segment.
         return abs(ahead - (timeline.ends_at - other.ends_at) / other.segment_s) < 1
-    return abs(ahead) <= 1
+    return abs(ahead) <= 1  # one of them may just have added a segment
 
 
 def has_advanced(new: Timeline, old: Timeline) -> bool:
