@@ -102,7 +102,9 @@ class OriginMonitor:
     async def _check(
         self, http: aiohttp.ClientSession, state: OriginState, service: str, pool: OriginPool
     ) -> None:
+        """Send health checks to one origin until cancelled, and report each result to its pool."""
         while True:
+            # The service may just have been removed. "" names the origins that belong to no service.
             origin = self.upstreams.by_service.get(service) or self.upstreams.by_service[""]
             try:
                 is_healthy = await self._is_healthy(http, origin, state.server)
@@ -112,7 +114,7 @@ class OriginMonitor:
             await asyncio.sleep(self.config.check_s * random.uniform(1 - _JITTER, 1 + _JITTER))
 
     async def _is_healthy(self, http: aiohttp.ClientSession, origin: Origin, server: OriginServer) -> bool:
-        """Send one check. A bucket has no health page, so it passes if it accepts the keys."""
+        """Send one check. An object store (bucket) has no health page, so it passes if it accepts the credentials."""
         path = self.config.check_path
         bucket = origin.bucket_at(server)
         url = URL(server.url + path, encoded=True)
@@ -129,10 +131,11 @@ class OriginMonitor:
                 body = await response.content.readexactly(ERROR_MAX_BYTES)
             except asyncio.IncompleteReadError as shorter:
                 body = shorter.partial
-            bucket.check(response.status, body)
+            bucket.check(response.status, body)  # raises `UpstreamError` if the body shows a refusal
             return response.status in _HEALTHY or response.status in MISSING
 
     def _origin_status(self, state: OriginState, pool: OriginPool, now: float) -> dict[str, Any]:
+        """One entry of `status`. `last_failure_s` is the time since the last failure."""
         is_up = pool.is_up(state)
         retry_in_s = None if state.paused_until is None else round(max(0.0, state.paused_until - now), 1)
         return {

@@ -1,6 +1,7 @@
 """Fetches an object and what its playlists lead to, within limits. `prewarm` says what and for how long.
 
-Announced content has its own bandwidth and concurrency, and never waits for other prefetches.
+Announced content is what an operator has asked to prewarm. It has its own bandwidth and concurrency, and never waits
+for other prefetches. A job without a deadline keeps a stream ready: it fetches objects again before they expire.
 """
 
 import asyncio
@@ -24,7 +25,7 @@ RETRY_S = 30.0  # after a failure
 UNUSED_S = 60.0  # after this time without a request, a segment no longer takes from `prewarm.store_share`
 WAITING = "waiting"
 _FAILED_MAX = 1024  # paths
-_PASSING = frozenset(Failure) - {Failure.TOO_LARGE}  # announced objects are tried again after these
+_TRANSIENT = frozenset(Failure) - {Failure.TOO_LARGE}  # announced objects are tried again after these
 _DEPTH = 2  # follow links from a multivariant playlist to media playlists, and from these to segments
 _LIMIT_WAIT_S = 0.25
 _LEAD_S = 0.05  # an object is revalidated so long before it expires, plus the time that this takes
@@ -94,12 +95,14 @@ class JobRunner:
     def __post_init__(self) -> None:
         settings = self.config.prewarm
         bytes_per_s = settings.kbps * 1000 / 8
+        # One set of limits for announced content (True), and one for all other prefetches (False)
         self._limits = {
             is_announced: _Limits(ByteBudget(bytes_per_s), asyncio.Semaphore(settings.concurrency))
             for is_announced in (True, False)
         }
+        # Prefetching waits while segments that no viewer has requested take up so much.
         self._unused_max_bytes = settings.store_share * self.config.cache.memory_bytes
-        self._retry_at = BoundedDict[str, float](_FAILED_MAX)
+        self._retry_at = BoundedDict[str, float](_FAILED_MAX)  # path that has failed → when to try again
         self.unused = BoundedDict[str, _Unused](QUEUE_MAX)  # fetched segments without a request
         self.counters = PrewarmCounters()
 
@@ -134,12 +137,13 @@ class JobRunner:
         Each link has a task, which is cancelled when a new version of the playlist no longer lists it.
         """
         links: dict[str, asyncio.Task[None]] = {}
-        ttl_min_s = 0.0
+        ttl_min_s = 0.0  # a cached copy that expires sooner is revalidated
         async with asyncio.TaskGroup() as group:
             while True:
                 started_at = time.monotonic()
                 result = await self._fetch(job, path, ttl_min_s)
                 job.note(path, result.problem)
+                # The next fetch begins so long before the object expires, because it may take as long as this one.
                 lead_s = _LEAD_S + time.monotonic() - started_at
                 follows_links = depth > 0 and (job.is_announced or not result.reason)
                 linked = result.linked if follows_links else ()
@@ -155,7 +159,7 @@ class JobRunner:
                 ttl_min_s = lead_s + _LEAD_S  # the copy is still just fresh, and has to be revalidated anyway
 
     async def _fetch(self, job: Job, path: str, ttl_min_s: float) -> PrewarmResult:
-        """Fetch one object as soon as the limits allow, and count it."""
+        """Fetch one object as soon as the limits allow, and count it. Skip it if it is unwanted or too many wait."""
         limits = self._limits[job.is_announced]
         if not self._is_wanted(job, path):
             return PrewarmResult(0, reason="not_wanted")
@@ -169,7 +173,10 @@ class JobRunner:
             limits.waiting -= 1
 
     async def _fetch_in_turn(self, job: Job, path: str, limits: _Limits, ttl_min_s: float) -> PrewarmResult:
-        """Wait until no limit is reached, and fetch the object. A wait is counted once."""
+        """Wait until no limit is reached and the origin need not be spared, then fetch the object.
+
+        It gives up at the job's deadline. A wait for a limit is counted once in `counters.refused`.
+        """
         # A playlist does not queue behind segments, because it would expire meanwhile.
         is_urgent = kind_of(path) is Kind.PLAYLIST and not job.is_announced
         key = self.cache.services.key_of(path)
@@ -198,7 +205,7 @@ class JobRunner:
             return True
         key = services.key_of(path)
         if job.keeps_fresh and key.service.forward_headers:
-            return False  # without them, the origin may refuse a playlist that viewers get
+            return False  # without a viewer's headers, the origin may refuse a playlist that viewers get
         is_stored = not job.keeps_fresh and key.kind in MEDIA and self.backend.holds(path)
         return key.service.prewarm and not (is_stored or self.has_failed(path))
 
@@ -216,6 +223,7 @@ class JobRunner:
         return "store" if unused_bytes >= self._unused_max_bytes else None
 
     def _count(self, job: Job, path: str, result: PrewarmResult) -> None:
+        """Count the result of a fetch. Remember a failed path for `RETRY_S`, and a fetched segment as unused."""
         counters = self.counters
         now = time.monotonic()
         counters.fetched_bytes += result.filled_bytes
@@ -234,10 +242,10 @@ def _pause_s(job: Job, result: PrewarmResult, lead_s: float) -> float | None:
     """Seconds until an object is fetched again: to retry it, or `lead_s` before it expires. None: never."""
     if not job.keeps_fresh:
         has_time = time.monotonic() + RETRY_S < job.until
-        return RETRY_S if job.is_announced and result.reason in _PASSING and has_time else None
+        return RETRY_S if job.is_announced and result.reason in _TRANSIENT and has_time else None
     if result.problem:
         return RETRY_S + _LEAD_S
-    if result.ttl_s == math.inf:
+    if result.ttl_s == math.inf:  # it never expires
         return None
     if result.ttl_s <= 0:
         return _PAUSE_STALE_S

@@ -3,7 +3,7 @@
 A job has one of three reasons:
 
 - An operator has announced or scheduled a path.
-- A stream rises somewhere, so its start is kept fresh.
+- A stream gains viewers somewhere. It is kept ready: what a new viewer requests first is kept fresh in the cache.
 - Many viewers rewind to a segment elsewhere.
 
 The last two rest on what several viewers request. What one viewer requests may belong to their session, and fetching it
@@ -83,19 +83,19 @@ class Prewarmer:
     schedule: Schedule
 
     def __post_init__(self) -> None:
-        self._asking = asyncio.Lock()  # one round at a time, because it makes every node work
+        self._asking = asyncio.Lock()  # one `cluster_status` at a time, because it makes every node work
         self._config = self.config.prewarm
         self._runner = JobRunner(
             self.config, self.cache, self.backend, lambda: self.overload.judge.session_rate.is_behind
         )
         self._ready_streams = ReadyStreams(self.config.prewarm.rate_min)
-        self._tasks: dict[Job, asyncio.Task[None]] = {}
-        # By path
+        self._tasks: dict[Job, asyncio.Task[None]] = {}  # of the jobs that are running
+        # The jobs by path, for each of the three reasons
         self._announced = BoundedDict[str, Job](ANNOUNCED_MAX)
         self._ready: dict[str, Job] = {}
-        self._others: dict[str, Job] = {}
-        self._changed = asyncio.Event()
-        self._running = True
+        self._rewinds: dict[str, Job] = {}
+        self._changed = asyncio.Event()  # wakes `run` when an announcement arrives
+        self._running = True  # False after `run` has ended, so that no further job starts
         self.counters = self._runner.counters
         for order_type in (ANNOUNCEMENTS, SCHEDULED_EVENTS):  # a new one may be due at once
             self.events.subscribe(order_type, lambda _: self._changed.set())
@@ -121,7 +121,7 @@ class Prewarmer:
             await cancel_and_wait(*self._tasks.values())
 
     def update(self) -> None:
-        """Start and end jobs."""
+        """Start the jobs that are due, for all three reasons, and cancel those that are no longer wanted."""
         now = time.monotonic()
         self._runner.update_unused(self.overload.traffic.was_requested, now)
         self._runner.scale_budgets(self.schedule.budget_factor())
@@ -151,7 +151,11 @@ class Prewarmer:
         }
 
     async def cluster_status(self) -> dict[str, Any]:
-        """As `status`. Each announcement also has `nodes`: its `Progress` at each member that it is for, or None."""
+        """As `status`, after asking all nodes how far they are with each announcement.
+
+        Each announcement gets `nodes`: for each member in its zone, or in any if it names none, the `Progress` there.
+        That is None if the member has reported none.
+        """
         async with self._asking:
             others = self.queries.others()
             answers = await self.queries.ask(others, _QUESTION, "all", list[Progress], _ANSWER_S)
@@ -196,7 +200,7 @@ class Prewarmer:
         unused_jobs = self._jobs_by_rendition()
         for target in select_rewinds(rewinds, view.self_name, self._config.rate_min):
             path = self.cache.services.text_of(target)
-            if not path or path in self._others or self._runner.has_failed(path) or self.backend.holds(path):
+            if not path or path in self._rewinds or self._runner.has_failed(path) or self.backend.holds(path):
                 continue
             jobs = unused_jobs[stream_of(path)]
             if self._may_be_rewound(path, streams, jobs):
@@ -208,12 +212,16 @@ class Prewarmer:
         """The job of each segment that is being fetched, or that no viewer has requested since."""
         jobs = defaultdict[str, list[Job]](list)
         fetched = {path: segment.job for path, segment in self._runner.unused.items()}
-        for path, job in (fetched | self._others).items():
+        for path, job in (fetched | self._rewinds).items():
             jobs[stream_of(path)].append(job)
         return jobs
 
     def _may_be_rewound(self, path: str, streams: Sequence[Trend], jobs: list[Job]) -> bool:
-        """Whether viewers here may want a segment. `jobs` have fetched the unused segments of its rendition."""
+        """Whether viewers here may want a segment to which viewers rewind elsewhere.
+
+        They may if they play its rendition. Otherwise at most `_UNUSED_MAX` of its segments are fetched on
+        speculation. `jobs` are those that have fetched the segments of this rendition that nobody has requested yet.
+        """
         if self.cache.live.is_watched(path):
             return True
         # New viewers of a popular stream begin with a rendition that is kept fresh. They do not need the others.
@@ -224,10 +232,10 @@ class Prewarmer:
         return len(unused_rewinds) < _UNUSED_MAX
 
     def _fetch_soon(self, job: Job) -> None:
-        if len(self._others) >= _JOBS_MAX:
+        if len(self._rewinds) >= _JOBS_MAX:
             self.counters.refused["queue"] += 1
         else:
-            self._others[job.path] = self._start(job)
+            self._rewinds[job.path] = self._start(job)
 
     def _start(self, job: Job) -> Job:
         if self._running:
@@ -241,8 +249,8 @@ class Prewarmer:
 
     def _on_end(self, job: Job, task: asyncio.Task[None]) -> None:
         del self._tasks[job]
-        if self._others.get(job.path) is job:
-            del self._others[job.path]
+        if self._rewinds.get(job.path) is job:
+            del self._rewinds[job.path]
         if not task.cancelled() and (error := task.exception()):
             log.error("prewarming %s failed", job.path, exc_info=error)
 

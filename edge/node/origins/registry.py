@@ -28,10 +28,13 @@ class OriginRegistry:
         self.events.subscribe(ORIGIN_CHANGES, lambda _: self.services.refresh())
 
     def change(self, fields: dict[str, Any]) -> dict[str, Any]:
-        """Create a change from one of `add`, `drain`, `remove` and `reset`, which is a URL, and from other fields.
+        """Validate an operator's request, and store it as a change that all nodes apply.
+
+        `fields` has exactly one of the keys `add`, `drain`, `remove` and `reset`, whose value is the origin's URL.
+        It may also have `service`, `priority` and `weight`.
 
         Raises:
-            ConfigError: there is no such service or origin, or it is the only one.
+            ConfigError: there is no such service or origin, the last origin in use would go, or there are too many.
             EventRejectedError: the event log is full.
         """
         [action] = [name for name in ACTIONS if name in fields]
@@ -68,6 +71,7 @@ class OriginRegistry:
         listed = []
         for state in self.states():
             change = changes.get((state["service"], state["url"]))
+            # `changed_at` names the node that has accepted the change. It is not a time.
             listed.append(state | {"changed_at": change.accepted_by if change else ""})
         return {
             "self": self.events.node_name,
@@ -77,7 +81,10 @@ class OriginRegistry:
         }
 
     def has_effect(self, change: OriginChange) -> bool:
-        """Whether a change still has an effect."""
+        """Whether a change still has an effect.
+
+        A reset has none of its own, and a removal has one only while the origin is in the configuration.
+        """
         try:
             configured = [server.name for server in self._configured(change.service)]
         except ConfigError:  # its service does not exist any more

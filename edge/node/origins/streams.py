@@ -1,6 +1,9 @@
 """Tells other nodes when a live stream moves or restarts, and operators which are stuck, moved or unprotected.
 
 It also applies the origin that an operator has chosen for a stream.
+
+A move makes all nodes fetch a live stream from another origin than its usual one, which is the first in rank. A stream
+is stuck while its viewers get no new segments. Origins are aligned if they number and name segments alike.
 """
 
 import asyncio
@@ -44,8 +47,10 @@ class StreamMonitor:
 
     def __post_init__(self) -> None:
         self._streams = self.cache.streams
-        self._reported: dict[str, tuple[bool, str]] = {}  # whether it is stuck, and where it has moved
-        self.not_announced = 0  # moves and restarts; each node then has to notice them by itself
+        # Stream → whether it is stuck, and where it has moved
+        self._reported: dict[str, tuple[bool, str]] = {}
+        # Moves and restarts that other nodes were not told, and must notice themselves
+        self.not_announced = 0
         self._streams.announce = self._announce_move
         self._streams.announce_restart = self._announce_restart
         self.events.subscribe(RESTARTS, self._on_restart)
@@ -65,7 +70,7 @@ class StreamMonitor:
             await asyncio.sleep(REPORT_EVERY_S)
 
     def status(self) -> list[dict[str, Any]]:
-        """The streams that are stuck, then those that are not at their usual origin."""
+        """The streams that are stuck, then those that are not at their usual origin; at most `REPORTED_MAX`."""
         stuck = self.cache.stuck_streams()
         moves = dict(self._streams.moves())
         found = list[dict[str, Any]]()
@@ -94,7 +99,9 @@ class StreamMonitor:
         return found
 
     async def check(self, path: str, host: str) -> StreamChecks:
-        """Check the stream that viewers get for a host and a raw path; without a path, those watched at this node.
+        """Check whether the backup origins could take over the stream that viewers get for a host and a raw path.
+
+        Without a path, it checks up to `CHECKED_MAX` of the live streams that are watched at this node.
 
         Raises:
             ConfigError: the path is invalid.
@@ -105,7 +112,9 @@ class StreamMonitor:
         return StreamChecks(checks, len(streams) - len(checks))
 
     def choose(self, fields: dict[str, Any]) -> dict[str, Any]:
-        """Make `origin` the usual origin of `stream`, which may need a `host`. Without one, forget that choice.
+        """Store an operator's choice of the usual origin for a stream.
+
+        `fields` has `stream` (a path), and may have `host` and `origin` (a URL). Without `origin`, the choice is reset.
 
         Raises:
             ConfigError: the path is invalid, or its service has no such origin.
@@ -153,8 +162,8 @@ class StreamMonitor:
         for stream, move in list(self._streams.moves()):
             _, origins = self._service_of(stream)
             if move.to not in origins:
-                ended = replace(move, to="")
-                if self._streams.moved[stream].is_own:
+                ended = replace(move, to="")  # a move to nowhere returns the stream to its usual origin
+                if self._streams.moved[stream].is_own:  # only the node that has made it tells the others
                     self._announce_move(stream, ended)
                 self._streams.apply(stream, ended, 0.0, is_own=False)
 
