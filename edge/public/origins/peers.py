@@ -63,13 +63,13 @@ class PeerAuth:
 
     def is_peer(self, field: str, address: str) -> bool:
         """Whether a request with this value of `peer_auth.HEADER`, from this address, is from a node."""
-        if field.isascii() and hmac.compare_digest(field, self.own_field):
+        if field.isascii() and hmac.compare_digest(field, self.own_field):  # from this node itself
             return True
         ring = self.keys.ring
         source = peer_auth.verify_header(field, ring, self.cluster, self.name, self.wall())
         if not source:
             return False
-        if ring.secret:
+        if ring.secret:  # the cluster has keys, so a valid value proves it
             return True
         # Without keys, anybody can compute the value. But then all nodes are on one machine, so the address tells.
         view = self.view()
@@ -96,7 +96,10 @@ class FillSources:
         failing: Collection[str] = (),
         order: Order = Order.USUAL,
     ) -> Iterator[FillSource]:
-        """As `fill_sources`, but the `failing` nodes come last. The name "" stands for the origin."""
+        """Yield the sources to try for an object, in order, as `fill_sources` does. The `failing` ones come last.
+
+        `hops` names the nodes that the request has passed. In `failing`, the name "" stands for the origin.
+        """
         asked = set()
         view = without_failing(self._recent_view(), failing)
         for source in fill_sources(view, path, hops, order=order, shield_zone=self.shield_zone):
