@@ -7,8 +7,8 @@ newer order withdraws an older one, and both expire.
 
 Take `edge origins drain http://b:8080`, given at any node. That node creates an event with the key
 `origins//http://b:8080` and the body `{"action":"drain","priority":1,"weight":1}`, for seven days. Each node stores it,
-stops using that origin, and acknowledges it with its load report. When less than half of the week is left, the first
-live member creates it anew, for as long as it has an effect.
+stops using that origin, and acknowledges it with its load report. When less than half of the week is left, one node
+creates it anew, for as long as it has an effect: the live member whose name is first in alphabetical order.
 
 Read the files in this order:
 
@@ -17,5 +17,6 @@ Read the files in this order:
 3. `schedule`: the entries of the timetable. `event_capacity`: whether the cluster is large enough for them.
 
 `edge.state.orders` holds the events. `edge.node.orders` creates, stores and renews them, beginning with `events`.
-Purges and revocations are too many for this log. They are numbered streams (`edge.state.orders.purges`).
+Purges and revocations are too many for this log. Each process appends them to a numbered log of its own, which
+is called a purge stream (`edge.state.orders.purges`).
 """

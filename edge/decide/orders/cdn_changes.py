@@ -1,7 +1,7 @@
 """Other CDNs that operators add, drain or remove while the cluster runs.
 
-A change counts more than the configuration, until it is reset. Settings that name files, such as those for signed URLs,
-can only be configured.
+A change overrides the configuration until it is reset. Settings that name files, such as those for signed URLs, can
+only be configured.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -39,6 +39,7 @@ class CdnChange(NamedTuple):
             return None
         if unknown := [name for name in self.settings if name not in SETTINGS]:
             raise ConfigError(unknown[0], "cannot be changed while the cluster runs", "configure it")
+        # Parse the settings as if they were in the configuration file. A configured CDN takes only the given ones.
         values = convert_table(cdn_fields(), {"url": "", "name": self.name} | dict(self.settings), str)
         changed = replace(cdn, **{name: values[name] for name in self.settings}) if cdn else Cdn(**values)
         check_cdn(changed, str)
@@ -56,7 +57,10 @@ def is_drained(cdn: Cdn) -> bool:
 
 
 def change_cdns(configured: Sequence[Cdn], changes: Iterable[CdnChange]) -> tuple[Cdn, ...]:
-    """The CDNs in use. Changes that do not fit the configuration are ignored."""
+    """The CDNs in use: the configured ones with the changes applied, and then the added ones.
+
+    A change with invalid or incomplete settings is ignored. CDNs beyond the first `CDNS_MAX` are silently left out.
+    """
     cdns: dict[str, Cdn] = {cdn.name: cdn for cdn in configured}
     for change in changes:
         try:

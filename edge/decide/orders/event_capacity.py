@@ -2,8 +2,8 @@
 
     needed viewers = expected peak + growth per minute · minutes until a new node serves viewers
 
-Only the safe share of each node's capacity counts. If an event says how its viewers are spread over zones, each zone
-is checked on its own; the zones that it does not name share the remaining viewers in proportion to their capacity.
+Only a share of each node's capacity counts, `safe_load`. If an event says how its viewers are spread over zones, each
+zone is checked on its own. The zones that it does not name share the remaining viewers in proportion to their capacity.
 """
 
 import math
@@ -114,7 +114,11 @@ def check_capacity(needed: int, capacity: ClusterCapacity, safe_load: float) -> 
 
 
 def check_bitrate(peak: int, view: ClusterView) -> BitrateCheck:
-    """The mean bitrate at which so many viewers fit into the bandwidth of the nodes that take viewers."""
+    """The mean bitrate at which so many viewers fit into the bandwidth of the nodes that take viewers.
+
+    Only the share `LINK_MEDIA` of the bandwidth counts. The text warns if the nodes would refuse some of the peak even
+    at the lowest bitrate.
+    """
     loads = [node.load.value for node in view.nodes if node.load and node.takes_viewers]
     if not (loads and all(load.bandwidth_kbps for load in loads)):
         return BitrateCheck(None, "set admission.kbps on all nodes to see at which bitrate the peak fits")
@@ -145,8 +149,9 @@ def check_zones(
 def budget_factor(events: Iterable[ScheduledEvent], capacity: ClusterCapacity, zone: str) -> float:
     """Factor for the prewarm budget of a node in `zone` before these events; 1 without events.
 
-    It is the zone's share of the viewers over its share of the nodes. So, apart from the bounds, the budgets of all
-    nodes add up to the same total as usual.
+    The budget limits how much a node fetches before viewers ask for it. The factor is the zone's share of the viewers
+    over its share of the nodes, clamped between `BUDGET_FACTOR_MIN` and `BUDGET_FACTOR_MAX`. So, apart from the clamp,
+    the budgets of all nodes add up to the same total as usual. An event without a peak counts as one viewer.
     """
     upcoming = list(events)
     total = sum(max(1, event.peak) for event in upcoming)

@@ -1,7 +1,7 @@
 """Origins that operators add, drain or remove while the cluster runs.
 
-A change counts more than the configuration, until it is reset. Only the configuration can make an origin a bucket, so
-an added one never gets signed requests.
+A change overrides the configuration until it is reset. Only the configuration can declare an origin to be a bucket of
+an object store, so an added origin never gets signed requests.
 """
 
 from collections.abc import Iterable, Sequence
@@ -51,7 +51,11 @@ def parse_url(url: str) -> str:
 def change_origins(
     configured: Sequence[OriginServer], changes: Iterable[OriginChange]
 ) -> tuple[OriginServer, ...]:
-    """The configured origins with the changes applied; without them, if they would leave no origin with a weight."""
+    """The origins in use: the configured ones with the changes applied, and then the added ones.
+
+    Origins beyond the first `ORIGINS_MAX` are silently left out. If the changes would leave no origin that takes
+    requests (weight above 0), all of them are ignored.
+    """
     by_url = {change.server.url: change for change in changes}
     changed = []
     for server in configured:
@@ -59,6 +63,7 @@ def change_origins(
         if change is None or change.action == "reset":
             changed.append(server)
         elif change.action != "remove":
+            # A change has neither credentials nor a bucket, so those stay as configured.
             changed.append(change.used_server._replace(url=server.url, bucket=server.bucket))
     # The changes that are left are about origins that are not configured.
     added = [change for _, change in sorted(by_url.items()) if change.action in ("add", "drain")]
@@ -71,6 +76,9 @@ def change_table(
     table: ServiceTable, default: tuple[OriginServer, ...], changes: Iterable[OriginChange]
 ) -> ServiceTable:
     """The services with the origins in use.
+
+    A service that has no origins of its own uses those of section `cache`, with their changes. If it has changes of its
+    own as well, they are applied on top, and the result becomes its own list.
 
     Args:
         table: the services as configured.
@@ -85,9 +93,9 @@ def change_table(
     default_used = change_origins(default, by_service.get("", ()))
     services = []
     for service in table.services:
-        if own := by_service.get(service.name):
+        if service_changes := by_service.get(service.name):
             configured = parse_origins("", service.origins) if service.origins else default_used
-            used = change_origins(configured, own)
+            used = change_origins(configured, service_changes)
             if used != configured:
                 service = replace(service, origins=tuple(map(_format, used)))  # noqa: PLW2901
         services.append(service)

@@ -1,5 +1,8 @@
 """The table of orders: how each type is written as a durable event, and what becomes of that event.
 
+An order is something that all nodes must do, such as draining an origin. A durable event carries it: a key and a body
+that gossip spreads and each node stores. The newest event of a key wins.
+
 Keys and bodies are stored and sent to nodes of other versions, so they may only gain optional fields.
 """
 
@@ -34,7 +37,7 @@ class RenewedBy(Enum):
     AUTHOR = auto()
     """The nodes that have decided it, while they see its cause."""
     CLUSTER = auto()
-    """The first live member, while it has an effect."""
+    """The live member whose name sorts first, while the order has an effect."""
 
 
 class Text(NamedTuple):
