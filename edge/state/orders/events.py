@@ -57,17 +57,17 @@ class EventLog:
     Args:
         events_max: maximum number of events. A full log evicts the least important event, in an order that is the
             same on all nodes, so that full logs converge. Purges and overrides are never evicted.
-        buckets: number of digests that nodes compare.
+        buckets: into how many buckets a hash divides the keys. Nodes compare one digest for each bucket.
     """
 
     def __init__(self, events_max: int, buckets: int) -> None:
         self._events_max = events_max
         self._buckets = buckets
         self._entries: dict[tuple[EventKind, str], LogEntry] = {}
-        self._by_digest: dict[int, tuple[EventKind, str]] = {}
-        self._digests = [0] * buckets
-        self._events_by_bucket: list[dict[int, Durable]] = [{} for _ in range(buckets)]
-        self._removed: list[LogEntry] = []
+        self._by_digest: dict[int, tuple[EventKind, str]] = {}  # digest of an event → its key in `_entries`
+        self._digests = [0] * buckets  # for each bucket, the XOR of the digests of its events
+        self._events_by_bucket: list[dict[int, Durable]] = [{} for _ in range(buckets)]  # digest → event
+        self._removed: list[LogEntry] = []  # since the last `take_removed`
         self.digest = 0  # XOR of the digests of all events
         self.refused = 0  # events that did not fit into the full log
         self.evicted = 0  # events that were removed for more important ones
@@ -78,10 +78,13 @@ class EventLog:
         return len(self._entries) >= self._events_max
 
     def merge(self, event: Durable, wall_ms: int) -> bool:
-        """Add an event. Return False if it is outdated, expired or from the future, or does not fit."""
+        """Add an event. Return False if it is outdated, expired or from the future, or does not fit.
+
+        An event that is newer than the known one of its key removes that one, even if it has expired itself.
+        """
         key = (event.kind, event.key)
         known = self._entries.get(key)
-        if known is not None and event.rank <= known.event.rank:
+        if known is not None and event.rank <= known.event.rank:  # the higher rank is the later event
             return False
         if event.at >> TICK_BITS > wall_ms + AHEAD_MAX_MS:
             return False

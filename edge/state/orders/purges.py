@@ -4,6 +4,10 @@ Each process numbers the purges that it accepts, in a stream of its own. A node 
 order, so one number for each stream says exactly what it has (a version vector). No clock is involved.
 
 Only the latest records are kept. A node that needs an older one has a gap, and revalidates everything instead.
+
+A record's `number` is its position in its stream, and is the same on all nodes. An entry's `serial` is its position in
+the order of arrival at this node, across all streams. The head of a stream is the last record that this node has of it.
+A `rank` orders the records of different streams: it is higher than all ranks that the record's creator knew.
 """
 
 import hashlib
@@ -53,17 +57,17 @@ class PurgeStreams:
 
     def __init__(self, records_max: int = RECORDS_MAX) -> None:
         self.records_max = records_max
-        self._heads: dict[int, Head] = {}
-        self._digests: dict[int, int] = {}  # of the heads
+        self._heads: dict[int, Head] = {}  # stream id → its head
+        self._digests: dict[int, int] = {}  # stream id → digest of its head
         self._by_serial: dict[int, Entry] = {}
-        self._by_number: dict[int, dict[int, Entry]] = {}  # by stream
-        self._size_bytes = 0
-        self._history = BoundedDict[int, int](_HISTORY)  # serial at each earlier digest
-        self.oldest = 1  # serial
+        self._by_number: dict[int, dict[int, Entry]] = {}  # stream id → record number → entry
+        self._size_bytes = 0  # of the keys and bodies of all kept records
+        self._history = BoundedDict[int, int](_HISTORY)  # earlier value of `digest` → `serial` at that time
+        self.oldest = 1  # serial of the oldest entry that is kept
         self.serial = 0  # of the latest entry
-        self.rank = 0  # the highest one
-        self.digest = 0  # equal on nodes that have the same purges
-        self.trimmed_at = -math.inf  # all purges that are no longer kept were ordered before
+        self.rank = 0  # the highest rank of any record
+        self.digest = 0  # XOR of the digests of the heads; equal on nodes that have the same purges
+        self.trimmed_at = -math.inf  # all purges that were trimmed or missed were ordered before this time
 
     def restore(self, saved: SavedPurges) -> None:
         """Take over what an earlier process has stored. The streams must be empty."""
@@ -94,8 +98,8 @@ class PurgeStreams:
         return min(head.rank for head in self._heads.values()) if len(self._heads) >= STREAMS_MAX else 0
 
     def add(self, record: PurgeRecord, ordered_at: float) -> Entry:
-        """Add the next record of a stream, or a gap."""
-        if record.stream:
+        """Add the next record of a stream, or a gap, which is a record that stands for missed ones."""
+        if record.stream:  # 0: a gap in unknown streams, which moves no head
             self._set_head(Head(record.stream, record.number, record.rank))
         if record.is_gap:
             self.trimmed_at = max(self.trimmed_at, ordered_at)
@@ -116,7 +120,7 @@ class PurgeStreams:
             self._size_bytes -= len(record.key) + len(record.body)
             self.trimmed_at = max(self.trimmed_at, entry.ordered_at)
             of_stream = self._by_number.get(record.stream, {})
-            if of_stream.get(record.number) is entry:
+            if of_stream.get(record.number) is entry:  # a later gap may have removed it from this index
                 del of_stream[record.number]
                 if not of_stream:
                     del self._by_number[record.stream]
@@ -126,7 +130,7 @@ class PurgeStreams:
         return self._by_number.get(stream, {}).get(number)
 
     def first(self, stream: int) -> int:
-        """The number from which on this node can send all records of a stream."""
+        """The lowest number such that this node can send that record of a stream and all later ones."""
         return self.last(stream) + 1 - len(self._by_number.get(stream, ()))
 
     def after(self, serial: int, count_max: int) -> list[Entry]:
@@ -139,7 +143,10 @@ class PurgeStreams:
         return reversed(self._by_serial.values())
 
     def serial_at(self, digest: int) -> int | None:
-        """Up to which entry a node with this digest has all; None if it may have purges that this node lacks."""
+        """The serial up to which another node has all entries of this one, given that node's digest.
+
+        None if this node never had that digest, so that the other may have purges that this one lacks.
+        """
         return self._history.get(digest) if digest else 0
 
     def note_covered(self, digest: int) -> None:

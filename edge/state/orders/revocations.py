@@ -1,7 +1,8 @@
 """Revoked tokens and subscribers, by their ids.
 
-The purge streams carry each order, but keep only the latest ones. This table keeps all that still count. The order with
-the highest rank wins, so orders and whole tables of other nodes may be merged in any sequence, and repeatedly.
+An order revokes some ids until a time, or undoes that. It travels as a record of the purge streams, the numbered logs
+that gossip replicates. Those keep only their latest records, so this table keeps all orders that still count. The order
+with the highest rank, the latest, wins. So orders and whole tables may be merged in any sequence, and repeatedly.
 """
 
 import hashlib
@@ -59,7 +60,8 @@ class Revocation(Struct, frozen=True, array_like=True, gc=False):
 
     rank: Version  # of its record
     until_s: Version  # 0: the order has undone earlier ones
-    keep_s: Version  # until then, a node that was away may come with an earlier order that has not ended
+    # When the entry may be deleted. Until then, a node that was away could bring back an earlier order about the id.
+    keep_s: Version
 
 
 def _combine(first: Revocation, second: Revocation) -> Revocation:
@@ -95,9 +97,9 @@ class Revocations:
         self.version = 0  # counts changes
         self.dropped = 0  # entries that did not fit
         self.on_gap: Callable[[], None] = lambda: None  # the streams have lost records, which may be orders
-        self._subscribers: list[Callable[[str], None]] = []
-        self._now_s = 0.0
-        self._due_s = math.inf  # nothing ends earlier
+        self._subscribers: list[Callable[[str], None]] = []  # callbacks, see `subscribe`
+        self._now_s = 0.0  # the time of the last `expire`
+        self._due_s = math.inf  # before this time, no revocation ends and no entry may be deleted
 
     def __contains__(self, ident: object) -> bool:
         entry = self.entries.get(ident)  # type: ignore[call-overload]
@@ -108,7 +110,7 @@ class Revocations:
         self._subscribers.append(subscriber)
 
     def apply(self, record: PurgeRecord) -> int:
-        """Merge the order in a record, if it has one; return the number of its ids."""
+        """Merge the order in a record, if it has one, and return the number of its ids. A gap calls `on_gap`."""
         if record.is_gap:
             self.on_gap()
         if ids := ids_in(record):
@@ -129,7 +131,7 @@ class Revocations:
                 yield
 
     def merge(self, ident: str, order: Revocation) -> None:
-        """Add an order, unless a later one is known."""
+        """Add an order, unless a later one is known. If the table is full, a new id is only counted in `dropped`."""
         if (known := self.entries.get(ident)) is not None:
             order = _combine(known, order)
             if order == known:
@@ -146,7 +148,10 @@ class Revocations:
         self._on_change(ident)
 
     def expire(self, now_s: float) -> None:
-        """End the revocations whose time is over. If there are any, it looks at all entries."""
+        """Advance the table's time: end the revocations that are over, and delete entries past their `keep_s`.
+
+        It scans all entries only if one is due, or if the clock has gone back.
+        """
         if self._now_s <= now_s < self._due_s:
             self._now_s = now_s
             return
