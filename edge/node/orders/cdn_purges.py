@@ -1,7 +1,8 @@
 """Passes purges on to the other CDNs that their records name.
 
-Outcomes are records of the purge streams, too. So every node knows and stores what is still to do. The node that
-accepted a purge sends it; while that node is not alive, the first live member does. A CDN may get a purge twice.
+A purge is a record in a purge stream: a numbered log that one process writes and gossip copies to all nodes. Its
+outcome at a CDN is such a record too, so every node knows and stores what is still to do. The node that accepted a
+purge sends it. While that node is not alive, the live member whose name sorts first does. A CDN may get a purge twice.
 """
 
 import asyncio
@@ -80,9 +81,9 @@ class _Queue:
     # An outcome may arrive before its purge, because the two may be in different streams.
     finished: BoundedDict[Position, CdnPurgeResult] = field(default_factory=lambda: BoundedDict(RECORDS_MAX))
     failures: int = 0  # rounds of requests without a success, in a row
-    problem: str = ""  # of the last one
-    not_before: float = 0.0
-    task: asyncio.Task[None] | None = None
+    problem: str = ""  # why the last round has failed
+    not_before: float = 0.0  # monotonic time at which the pause after a failure ends
+    task: asyncio.Task[None] | None = None  # sends the current round
 
 
 @dataclass(eq=False, repr=False)
@@ -94,9 +95,9 @@ class CdnPurges:
     flush: Callable[[], None]  # processes new records, and sends them
 
     def __post_init__(self) -> None:
-        self._queues = BoundedDict[str, _Queue](_CDNS_MAX)
-        self._serial = 0  # of the last entry that was read
-        self._changed = asyncio.Event()
+        self._queues = BoundedDict[str, _Queue](_CDNS_MAX)  # by name of the CDN
+        self._serial = 0  # position of the last entry of the streams that `process` has read
+        self._changed = asyncio.Event()  # wakes `run`
         self._started_at = time.monotonic()
         self._results: Counter[tuple[str, str]] = Counter()
 
@@ -104,13 +105,13 @@ class CdnPurges:
     def results(self) -> Counter[tuple[str, str]]:
         """Purges that this node has finished, by CDN and outcome."""
         return Counter(
-            {(name, outcome): 0 for name in self._purging() for outcome in OUTCOMES} | self._results
+            {(name, outcome): 0 for name in self._cdns_to_purge() for outcome in OUTCOMES} | self._results
         )
 
     def waiting(self) -> dict[str, tuple[int, float]]:
         """By CDN: how many purges wait, and the seconds for which the oldest one has."""
         now = time.monotonic()
-        waiting = dict.fromkeys(self._purging(), (0, 0.0))
+        waiting = dict.fromkeys(self._cdns_to_purge(), (0, 0.0))
         for name, queue in self._queues.items():
             if queue.pending:
                 waiting[name] = len(queue.pending), now - min(since for _, since in queue.pending.values())
@@ -119,11 +120,11 @@ class CdnPurges:
     def names_for(self, purge: Purge) -> tuple[str, ...]:
         """The CDNs that have to get a purge."""
         return tuple(
-            name for name, cdn in self._purging().items() if concerns(cdn, purge, self.cdns.services)
+            name for name, cdn in self._cdns_to_purge().items() if concerns(cdn, purge, self.cdns.services)
         )
 
     def describe(self, records: Iterable[PurgeRecord]) -> dict[str, dict[str, Any]]:
-        """The state of some purges at each of their CDNs."""
+        """By CDN, the outcome of some purges and its reason. If their outcomes differ, the worst one is given."""
         states: dict[str, dict[str, Any]] = {}
         for record in records:
             for name in record.cdns:
@@ -137,7 +138,10 @@ class CdnPurges:
         return states
 
     def process(self) -> None:
-        """Read the new entries of the streams, before they are applied and may be removed."""
+        """Queue the new purges of the streams, and take those with a new outcome out of the queues.
+
+        Call it before the cache applies the new entries, because the streams may drop them afterwards.
+        """
         streams = self.node.purges.streams
         if self._serial == streams.serial:
             return
@@ -168,7 +172,7 @@ class CdnPurges:
                     await asyncio.wait_for(self._changed.wait(), _CHECK_EVERY_S)
                 self._changed.clear()
 
-    def _purging(self) -> dict[str, Cdn]:
+    def _cdns_to_purge(self) -> dict[str, Cdn]:
         """The CDNs that nodes are responsible for purging, by name."""
         return {
             state.cdn.name: state.cdn for state in self.cdns.selector.states if state.cdn.purge != "external"
@@ -191,7 +195,8 @@ class CdnPurges:
             (stream, number), (oldest, _) = queue.pending.popitem(last=False)
             problem = f"{PENDING_MAX} others are waiting"
             self._finish(name, CdnPurgeResult(stream, number, number, DROPPED, problem))
-            if self._own_purges_filter()(oldest):
+            is_ours_to_send = self._own_purges_filter()
+            if is_ours_to_send(oldest):  # all nodes drop it, but only one reports that
                 self._count(name, oldest, Attempt(DROPPED, problem))
 
     def _finish(self, name: str, outcome: CdnPurgeResult) -> None:
@@ -212,7 +217,8 @@ class CdnPurges:
         """
         node = self.node
         me = node.member.name
-        if time.monotonic() < self._started_at + SETTLE_S or node.caught_up_at is None:
+        may_lack_outcomes = time.monotonic() < self._started_at + SETTLE_S or node.caught_up_at is None
+        if may_lack_outcomes:
             # Others may have sent the older purges, so it sends only those that this process has accepted.
             return lambda record: record.stream == node.purges.stream
         alive = {peer.name for peer in node.view().alive} | {me}
@@ -229,7 +235,10 @@ class CdnPurges:
     async def _send(
         self, http: aiohttp.ClientSession, name: str, queue: _Queue, records: list[PurgeRecord]
     ) -> None:
-        """Send some purges, and tell all nodes their outcomes. After a failure the whole CDN gets a pause."""
+        """Send one round of purges to a CDN, and tell all nodes the final outcomes.
+
+        If any of them has to be tried again, the whole queue pauses. A purge that has waited for `GIVE_UP_S` fails.
+        """
         attempts = await asyncio.gather(*(self._attempt(http, name, record) for record in records))
         now = time.monotonic()
         ended = list[tuple[PurgeRecord, Attempt]]()
@@ -257,7 +266,7 @@ class CdnPurges:
             self._publish(name, queue, ended)
 
     async def _attempt(self, http: aiohttp.ClientSession, name: str, record: PurgeRecord) -> Attempt:
-        if (cdn := self._purging().get(name)) is None:
+        if (cdn := self._cdns_to_purge().get(name)) is None:
             return Attempt(FAILED, "this node does not know how to purge there")
         try:
             return await send(http, cdn, purge_of(record), self.cdns.services)

@@ -1,4 +1,9 @@
-"""The HTTP requests that purge objects at other CDNs, and what their responses mean."""
+"""The HTTP requests that purge objects at other CDNs, and what their responses mean.
+
+Inside the cluster, the paths of a service may begin with a scope (`SCOPE` and a name), which viewers and other CDNs
+never see. A purge by prefix may leave out longer prefixes. A soft purge marks objects as stale, and does not remove
+them.
+"""
 
 import asyncio
 import time
@@ -79,6 +84,7 @@ def purge_request(cdn: Cdn, purge: Purge, services: ServiceTable, token: str) ->
         raise UnsupportedError('its setting purge is not set; use "external" if you purge it yourself')
     path = "" if purge.what == "tag" else _as_viewers_see_it(purge, services)
     is_everything = purge.what == "prefix" and path == "/"
+    # At the CDN, the prefix `/` matches all services. That is sent only for a hard purge that means all of them.
     if is_everything and (purge.soft or not _covers(purge, cdn, services)):
         raise UnsupportedError("it would have to remove all of its objects; purge tags or URLs instead")
     if cdn.purge == "http":
@@ -125,7 +131,7 @@ def read_purge_token(cdn: Cdn) -> str:
 
 
 async def send(http: aiohttp.ClientSession, cdn: Cdn, purge: Purge, services: ServiceTable) -> Attempt:
-    """Send a purge once."""
+    """Send a purge once. The outcome is `PENDING` after a failure that may pass, so that the caller tries again."""
     try:
         token = await asyncio.to_thread(read_purge_token, cdn) if cdn.purge_token_file else ""
         method, url, headers = purge_request(cdn, purge, services, token)
@@ -149,7 +155,10 @@ async def send(http: aiohttp.ClientSession, cdn: Cdn, purge: Purge, services: Se
 
 
 def _may_be_left(cdn: Cdn, purge: Purge) -> str:
-    """What a CDN may still have after it has accepted a purge. Its response does not tell."""
+    """What a CDN may still have after it has accepted a purge; empty if nothing.
+
+    Its response does not tell. So only what the operator has listed in the setting `purge_covers` counts as purged.
+    """
     if purge.what == "url" and "?" not in purge.value and "queries" not in cdn.purge_covers:
         return "copies with a query may be left"
     if purge.what == "prefix" and cdn.purge == "http" and "prefixes" not in cdn.purge_covers:

@@ -58,8 +58,8 @@ class EventHandlers:
     def __init__(self, entries: Sequence[str], events: DurableEvents) -> None:
         self._handlers = parse_handlers(entries)
         self._slots = asyncio.Semaphore(RUNNING_MAX)
-        self._runs = 0  # at the moment
-        self.results = {"done": 0, "failed": 0, "dropped": 0}  # of events, for each handler
+        self._runs = 0  # handlers that are running at the moment
+        self.results = {"done": 0, "failed": 0, "dropped": 0}  # an event counts once for each of its handlers
         events.subscribe(CUSTOM_EVENTS, self._on_event)
 
     async def run(self) -> None:
@@ -84,6 +84,7 @@ class EventHandlers:
                 handler.waiting.put_nowait(event)
 
     async def _work(self, handler: _Handler, http: aiohttp.ClientSession) -> None:
+        """Run a handler for each event in its queue, until cancelled. A failure is logged and not retried."""
         while True:
             event = await handler.waiting.get()
             async with self._slots:
@@ -97,9 +98,10 @@ class EventHandlers:
                 log.warning("%s failed to handle event %s: %s", handler.name, event.key, problem)
 
     async def _reap_orphans(self) -> None:
-        """Reap the orphans that process 1 adopts. The kernel does it only until the first command starts.
+        """Reap the orphaned processes that this one adopts as process 1, as in a container.
 
-        While a command runs, its exit status must be left to the event loop.
+        The kernel reaps them by itself only until the first command starts. Nothing is reaped while a handler runs,
+        because the event loop needs the exit status of its command.
         """
         while True:
             await asyncio.sleep(_REAP_EVERY_S)

@@ -22,7 +22,10 @@ def event_json(node: GossipNode, event: Durable) -> dict[str, Any]:
 
 
 def purge_json(node: GossipNode, entry: Entry, count: int = 1) -> dict[str, Any]:
-    """A record of a stream, or `count` of them that end with this one. Nodes apply those of a stream in order."""
+    """Describe a purge or revocation, or a batch of `count` of them that ends with this entry.
+
+    Nodes apply the records of a batch in order, so a node that has acknowledged the last one has applied all.
+    """
     record = entry.record
     batch = {"purge_id": f"{record.stream:x}-{record.number:x}-{count:x}", "count": count}
     fields = {"kind": "purge", "key": record.key, "body": record.body}
@@ -33,7 +36,10 @@ def purge_json(node: GossipNode, entry: Entry, count: int = 1) -> dict[str, Any]
 
 
 def entries_of(node: GossipNode, ident: str) -> list[Entry]:
-    """The purges with a `purge_id` of `purge_json`; none if it is invalid, or this node no longer keeps all of them."""
+    """The entries of the batch that a `purge_id` names: stream, last number and count, in hexadecimal.
+
+    The list is empty if the id is invalid, or if this node no longer keeps all of the entries.
+    """
     try:
         stream, last, count = (int(part, 16) for part in ident.split("-"))
     except ValueError:

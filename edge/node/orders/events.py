@@ -1,4 +1,9 @@
-"""Orders at this node: durable events and purges that operators' requests create, and their subscribers."""
+"""Orders at this node: durable events and purges that operators' requests create, and their subscribers.
+
+An order is something that all nodes must do. Most are durable events: gossip spreads them, each node stores them, and
+the newest of each key wins. Purges and revocations are too many for that. They are records in purge streams, numbered
+logs of which each process writes one. An entry's serial is its position in the order of arrival at this node.
+"""
 
 import asyncio
 import logging
@@ -95,9 +100,10 @@ class DurableEvents:
         """Process all new events and purges. Each is acknowledged once it would survive a restart."""
         self.cdns.process()
         self.purges.process()
-        events = list(iter(self.node.next_durable, None))  # all at once, because `flush` calls this again
+        # Take all events before any is handled, because a handler may cause a `flush`, which calls this method again.
+        events = list(iter(self.node.next_durable, None))
         for event in events:
-            if event.kind is EventKind.PURGE:
+            if event.kind is EventKind.PURGE:  # a copy of a record of the purge streams
                 self.purges.apply_event(event, partial(self._confirm, event))
             else:
                 self.count(event.origin)
@@ -200,7 +206,10 @@ class DurableEvents:
             self.renew(has_effect, self.wall_s())
 
     def renew(self, has_effect: HasEffect, wall_s: float) -> None:
-        """Renew the orders that still have an effect and would expire soon, if this is the first live member."""
+        """Renew the orders that still have an effect and would expire soon.
+
+        One node is enough for that, so only the live member whose name sorts first does it.
+        """
         first_member = min((node.name for node in self.node.view().alive), default="")
         if first_member != self.node_name:
             return
@@ -238,7 +247,12 @@ class DurableEvents:
         return f"this node is on the minority side of a partition: {reachable}; use a node on the other side"
 
     async def acknowledge(self, created: dict[str, Any]) -> dict[str, Any]:
-        """Wait until what was just created is stored, and a purge applied. Return its description for the response."""
+        """Wait until an order that was just created is stored and, if it is a purge, applied.
+
+        The waits for disk and cache have timeouts. `created` is the description that the order's creation has returned.
+        The result is that description, brought up to date, with whether the order is stored and why not. For a type of
+        order that is never stored, it returns at once.
+        """
         # `created` describes either entries of a purge stream or one durable event.
         entries = entries_of(self.node, created.get("purge_id", ""))
         event = None if entries else self._find(created["kind"], created["key"])
@@ -277,9 +291,13 @@ class DurableEvents:
         return [self._purges_json(entries)] if (entries := entries_of(self.node, ident)) else []
 
     def changes_since(self, known: frozenset[object]) -> tuple[list[dict[str, Any]], frozenset[object]]:
-        """What is not in `known`, as in `to_json`; and the value of `known` for the next call."""
+        """The events and purges that the caller has not seen yet, as in `to_json`; and `known` for the next call.
+
+        `known` holds the events, and the serials of the purges, that the previous call has found.
+        """
         entries = self.node.purges.latest(LISTED_MAX, time.monotonic())
         # A purge may also be copied into a durable event. It is listed only once, as an entry of its stream.
+        # Creator and date identify a purge in both forms.
         listed_purges = {(entry.record.origin, entry.record.at) for entry in entries}
         events = [
             event

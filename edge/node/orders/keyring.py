@@ -3,6 +3,10 @@
 If the file and a command disagree, the later change wins. An invalid file is reported and ignored until it changes
 again. The result of commands is written to the file, so it survives a restart; but if the file is a symbolic link, as
 in a mounted Secret, the keys are kept in memory only, and a warning says so.
+
+The keys encrypt gossip. A ring is a list of them: the first, the primary key, encrypts, and all decrypt. A command of
+`edge keys` installs a key, makes it the primary one (`use`), or removes it. The key in an install command is itself
+encrypted with an earlier key. A forced command does not wait for unreachable members.
 """
 
 import asyncio
@@ -109,7 +113,7 @@ class KeyringManager:
         self.file_error = ""
 
     def _use_file_ring(self, ring: KeyRing) -> None:
-        """Rotate to the keys of a changed file. If that fails, everything stays as it was."""
+        """Rotate to the keys of a changed file. If that fails, the previous file and all commands stay in effect."""
         before = self._file_ring
         if ring.keys == before.keys:
             return
@@ -131,6 +135,7 @@ class KeyringManager:
         self.unsaved = ""
 
     def _on_command(self, event: Durable) -> None:
+        """Note a command as a difference from the keys file, and try to execute it."""
         command = key_commands.parse_command(event.key, event.body)
         if command is None or self.path is None:
             self._fail(f"key command {event.key} by {event.origin} is ignored; it may need a newer version")
@@ -148,7 +153,7 @@ class KeyringManager:
         self._execute_commands()
 
     def _execute_commands(self) -> None:
-        """Apply all commands as far as possible now; `run` tries again later."""
+        """Apply all commands as far as possible now. `run` tries again; only the first failure is reported."""
         try:
             self._rotate()
             self._retry = False
@@ -160,7 +165,9 @@ class KeyringManager:
             self._warn_unsaved(f"{self.path} is a symbolic link, as in a mounted Secret")
 
     def _rotate(self) -> None:
-        """Rotate to the keys that file and commands result in.
+        """Give gossip the ring to change to: the file's keys, without the removed ones and with the installed ones.
+
+        It first decrypts the keys of waiting install commands, as far as the current ring can.
 
         Raises:
             ConfigError: the keys cannot be used.

@@ -1,4 +1,9 @@
-"""Applies the purge streams to this node's cache and revocations, and acknowledges what is applied and stored."""
+"""Applies the purge streams to this node's cache and revocations, and acknowledges what is applied and stored.
+
+A purge stream is a numbered log of purges and revocations that one process writes and gossip copies to all nodes. An
+entry's serial is its position in the order of arrival at this node. An entry is first taken (given to the cache), and
+then confirmed (applied, stored, and so acknowledged to other nodes). A gap is an entry that stands for missed ones.
+"""
 
 import asyncio
 import logging
@@ -39,12 +44,13 @@ class PurgeRunner:
     def __post_init__(self) -> None:
         self._purges = self.node.purges
         # A purge may arrive twice: in its stream, and copied into a durable event.
-        self._idents = BoundedDict[str, None](_IDENTS_MAX)
-        self._taken: Entry | None = None  # the last one
-        self._timer: asyncio.TimerHandle | None = None
-        self._is_confirming = False
-        self._changed = asyncio.Event()
-        self._unlogged: list[tuple[PurgeRecord, int]] = []  # with the number of objects
+        self._applied_ids = BoundedDict[str, None](_IDENTS_MAX)
+        self._last_taken: Entry | None = None
+        self._timer: asyncio.TimerHandle | None = None  # for the next slice of entries, while some wait
+        self._is_confirming = False  # whether a confirmation waits for the disk; only one does at a time
+        self._changed = asyncio.Event()  # wakes those who wait in `_until`
+        # Purges that are applied but not logged yet, each with the number of objects that it has matched.
+        self._unlogged: list[tuple[PurgeRecord, int]] = []
         self.is_current = False  # the cache holds nothing that was purged before this process started
 
     def start(self, restored: Restored, *, has_objects: bool, expects_others: bool) -> None:
@@ -57,8 +63,9 @@ class PurgeRunner:
         """
         node = self.node
         now = time.monotonic()
-        had_peers = bool(restored.peers) or restored.is_lost
+        had_peers = bool(restored.peers) or restored.is_lost  # an unreadable file may have named some
         node.restore_events(restored.events, now)
+        # Other nodes may have accepted purges of the cached objects while this one was down.
         must_catch_up = has_objects and (expects_others or had_peers)
         node.start_purges(restored.purges, now, catch_up=must_catch_up, had_peers=had_peers)
         if has_objects and restored.has_other_caches:
@@ -69,10 +76,14 @@ class PurgeRunner:
         # Purges that are applied already must not be applied again when their copies arrive.
         for entry in restored.purges.entries[-_IDENTS_MAX:]:
             if entry.serial <= self._purges.taken:
-                self._idents.put(ident_of(entry.record), None)
+                self._applied_ids.put(ident_of(entry.record), None)
 
     async def catch_up(self) -> None:
-        """Wait until this process's cache has applied all purges that the node missed. nginx's follows."""
+        """Wait until this process's cache has got all purges that the node has missed while it was down.
+
+        nginx's cache follows later. `is_current` is set once the cache has recorded the purges. If no other member is
+        alive, the stored peers are forgotten, so that the next start does not wait for them.
+        """
         await self._until(lambda: self.node.caught_up_at is not None)
         if len(self.node.view().alive) <= 1:
             self.store.forget_peers()
@@ -123,7 +134,7 @@ class PurgeRunner:
         self._timer = None
         now = time.monotonic()
         for entry in self._purges.take(self._slice_size(now)):
-            self._taken = entry
+            self._last_taken = entry
             self._apply_record(entry.record, now - entry.ordered_at)
         has_more = self._purges.taken < self._purges.streams.serial
         if has_more:
@@ -144,7 +155,8 @@ class PurgeRunner:
     def _apply_record(self, record: PurgeRecord, age_s: float) -> None:
         """Carry out a record of a stream: a revocation, a gap or a purge. Others need nothing here."""
         if id_count := self.store.revocations.apply(record):
-            change = "accepted again" if record.body == "0" else "revoked"
+            is_undo = record.body == "0"  # the body is the time at which the revocation ends
+            change = "accepted again" if is_undo else "revoked"
             log.info("ids of tokens or subscribers: %d %s, requested at %s", id_count, change, record.origin)
         if record.is_gap:
             revalidated = self.cache.purge(revalidate_all(record.body != SOFT), "", age_s)
@@ -153,10 +165,10 @@ class PurgeRunner:
             self._unlogged.append((record, count))
 
     def _purge_once(self, order: Durable | PurgeRecord, age_s: float) -> int | None:
-        """Return the number of purged objects; None if the purge was applied before, or cannot be read."""
-        if (ident := ident_of(order)) in self._idents:
+        """Purge the cache, and return the number of objects; None if the purge was applied before, or is invalid."""
+        if (ident := ident_of(order)) in self._applied_ids:
             return None
-        self._idents.put(ident, None)
+        self._applied_ids.put(ident, None)
         self.on_applied(order.origin)
         try:
             purge = purge_of(order)
@@ -181,7 +193,7 @@ class PurgeRunner:
 
     def _confirm_when_done(self) -> None:
         """Acknowledge the entries taken so far, once the cache's journal and then the state file have them."""
-        entry = self._taken
+        entry = self._last_taken
         if entry and entry.serial > self._purges.confirmed and not self._is_confirming:
             self._is_confirming = True
             self.cache.when_recorded(partial(self.store.when_stored, partial(self._confirm, entry)))

@@ -1,4 +1,9 @@
-"""Revocations at this node: takes operators' orders, ends them in time, and fetches what the streams no longer have."""
+"""Revocations at this node: takes operators' orders, ends them in time, and fetches what the streams no longer have.
+
+A revocation makes all nodes refuse a token, or all tokens of a subscriber. It names them by ids, which are hashes. It
+travels in the purge streams, the numbered logs that gossip copies to all nodes. Those keep only their latest records,
+so a node that has missed some (a gap) fetches the whole table of revocations from other members.
+"""
 
 import asyncio
 import heapq
@@ -59,7 +64,7 @@ class Revoker:
     services: Callable[[], ServiceTable]  # returns the current ones
 
     def __post_init__(self) -> None:
-        self._has_gap = asyncio.Event()
+        self._has_gap = asyncio.Event()  # set from a gap until a member has sent its table
         self.table.on_gap = self._has_gap.set
         self.queries.handlers[_QUESTION] = self._table_for
 
@@ -107,7 +112,7 @@ class Revoker:
         return expiries
 
     def status(self, ident: str = "") -> dict[str, Any]:
-        """The latest revocations, or that of one id."""
+        """The latest `LISTED_MAX` revocations that are in effect; with `ident`, only that of this id."""
         entries = self.table.entries
         wanted = (ident,) if ident else entries
         current = (revoked_id for revoked_id in wanted if revoked_id in self.table)
@@ -149,7 +154,7 @@ class Revoker:
         tables = await self.queries.ask(members, _QUESTION, str(self.table.digest), Table, _FETCH_S)
         for table in tables.values():
             for _ in self.table.merge_all(table, self.events.wall_s()):
-                await asyncio.sleep(0)
+                await asyncio.sleep(0)  # a large table must not block the event loop
         if self.table.version != version:
             log.info("fetched revocations from other nodes; %d ids are revoked", self.table.revoked)
         return bool(tables)

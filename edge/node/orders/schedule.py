@@ -4,6 +4,9 @@ Before a scheduled event starts, all nodes fetch its paths and gossip faster. It
 the capacity early enough that nodes can be added. An announced path is only fetched, once.
 
 All times are those of the cluster's clock, so that nodes act together even if some of their clocks are wrong.
+
+An event's paths are fetched in several prefetch rounds up to its start, because its stream may not exist yet at the
+first one. An announcement has one round, at its time.
 """
 
 import asyncio
@@ -81,14 +84,15 @@ class Schedule:
         self._speed_up_gossip = speed_up_gossip
         self._on_event = on_event
         self.config = config
+        # How long before an event the first preparation begins: prefetching, or faster gossip ("tempo").
         self.lead_s = max(config.prewarm_lead_s, config.tempo_lead_s)
         announced = [
             _parse_entry(entry, f"prewarm.events[{index}]") for index, entry in enumerate(configured)
         ]
         self._entries = {event.name: _Entry(event) for event in announced}
-        self._capacity: tuple[ClusterView, ClusterCapacity] | None = None  # for the last view
-        self._changed = asyncio.Event()
-        self.dropped = {SCHEDULED_EVENTS: 0, ANNOUNCEMENTS: 0}  # because there were too many
+        self._capacity: tuple[ClusterView, ClusterCapacity] | None = None  # cached, with its view
+        self._changed = asyncio.Event()  # wakes `run` when an order has arrived
+        self.dropped = {SCHEDULED_EVENTS: 0, ANNOUNCEMENTS: 0}  # orders that did not fit into the timetable
         for order_type in self.dropped:
             events.subscribe(order_type, partial(self._on_order, order_type))
 
@@ -130,6 +134,7 @@ class Schedule:
         announcement = create_announcement(path, zone, None if is_cancelled else int(1000 * at))
         self._check_zone(zone)
         announced_zones = {known.only_zone for known in self._announced() if path in known.paths}
+        # A cancellation withdraws only the announcement for the same zone. For another zone it would have no effect.
         if is_cancelled and announced_zones and zone not in announced_zones:
             other_zone = min(announced_zones)
             where = f"zone {other_zone}" if other_zone else "all zones"
@@ -241,7 +246,10 @@ class Schedule:
                     self._changed.clear()
 
     def update(self) -> float:
-        """Report new phases, forget what is over, and speed up gossip near events. Return the pause after it."""
+        """Report new phases, forget what is over, and speed up gossip near events.
+
+        Return the seconds until the next call is due: at the next change of a phase, or after `UPDATE_EVERY_S`.
+        """
         wall_ms = self.wall_ms()
         pause_s = UPDATE_EVERY_S
         for event in self.events:
@@ -274,13 +282,16 @@ class Schedule:
         return [entry.event for entry in self._entries.values() if entry.event.is_announcement]
 
     def _on_order(self, order_type: OrderType[ScheduledEvent], durable: Durable) -> None:
-        """Enter, change or withdraw an entry. Its prefetch rounds begin again if it has a new time or new paths."""
+        """Enter, change or withdraw an entry. Its prefetch rounds begin again if it has a new time or new paths.
+
+        A new entry that does not fit into the timetable is only counted in `dropped`.
+        """
         event = order_type.read(durable)
         if event is None:
             warn_unreadable("announcement" if order_type is ANNOUNCEMENTS else "scheduled event", durable)
             return
         entry = self._entries.get(event.name)
-        if event.at_ms is None:
+        if event.at_ms is None:  # withdrawn
             self._entries.pop(event.name, None)
             if entry and not event.is_announcement:
                 self._report(f"{event.name} was withdrawn by {event.accepted_by}")
@@ -315,7 +326,7 @@ def _by_time(event: ScheduledEvent) -> tuple[int, str]:
 
 
 def _parse_entry(entry: str, field: str) -> ScheduledEvent:
-    """Parse an entry of `prewarm.events`: a path, perhaps followed by `;at=` and an ISO 8601 time."""
+    """Parse an entry of `prewarm.events`: a path, perhaps followed by `;at=` and an ISO 8601 time (default: now)."""
     path, _, option = (part.strip() for part in entry.partition(";"))
     name, _, text = option.partition("=")
     try:

@@ -1,8 +1,8 @@
 """Writes the orders of `edge signing-keys` into a keys file.
 
-An order has the key `signing-keys/SERVICE/ID`. Its body is a public JWK, or empty
-for a removal, or `WITHDRAWN`. A node gets its events again after a restart. So a second file lists the orders that it
-has applied, and a later change by hand stays.
+An order is a durable event named `signing-keys/SERVICE/ID`. Its body is the public JWK to add, or empty for a removal,
+or `WITHDRAWN`. A node gets all its events again after a restart, and applying them twice would undo later edits by
+hand. So a second file, `.NAME.applied`, lists the latest `_RECORDED_MAX` orders that have been applied.
 """
 
 import os
@@ -41,7 +41,10 @@ def why_read_only(path: Path) -> str:
 
 
 def apply_orders(path: Path, orders: Sequence[Durable]) -> tuple[str, list[Durable]]:
-    """Apply those of a file's orders that are new, additions first. It blocks.
+    """Apply the orders that a keys file has not had yet, and record them as applied. It blocks.
+
+    Additions come first, because the last key of a file cannot be removed. An order that fails does not stop the
+    others.
 
     Returns:
         Why one has failed, or "" if none has; and the removals that were refused because the file has no other key.

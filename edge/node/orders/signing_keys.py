@@ -1,4 +1,9 @@
-"""The signing keys of this node: which it has, how many sessions use each, and how they change."""
+"""The signing keys of this node: which it has, how many sessions use each, and how they change.
+
+A key verifies viewers' tokens. It is in a keys file, and its fingerprint identifies it on all nodes. A secret is
+derived from a key, one for each service. With it, nodes seal a token that they have verified, so that nginx can accept
+the token by itself. An order is a durable event with which `edge signing-keys` adds or removes a key.
+"""
 
 import asyncio
 import time
@@ -66,20 +71,23 @@ class SigningKeys:
     on_event: Callable[[GossipEvent], None]
     _: KW_ONLY
     guard: TokenGuard | None  # None: no path needs a token
-    front: FrontCache | None
-    tokens: TokenUse  # of the requests that this process answers
+    front: FrontCache | None  # nginx and its worker processes; None: this process answers all requests
+    tokens: TokenUse  # counts the sessions of each key in the requests that this process answers
 
     def __post_init__(self) -> None:
         self._started_at = time.monotonic()
-        self._fingerprints = BoundedDict[str, str](_REFERENCES_MAX)  # by id of a secret, also a former one
-        self._secrets: object = None
-        self._has_orders = asyncio.Event()
-        self._applying = asyncio.Lock()
-        self._problem = ""
+        # Secret id → fingerprint of the key that it is derived from. It keeps secrets that are no longer in use.
+        self._fingerprints = BoundedDict[str, str](_REFERENCES_MAX)
+        # The guard's dict of secrets that was last copied into `_fingerprints`. The guard creates a new dict when keys
+        # change, so `is` tells whether there is anything new to copy.
+        self._noted_secrets: Mapping[str, object] | None = None
+        self._has_orders = asyncio.Event()  # set while orders wait to be applied
+        self._applying = asyncio.Lock()  # both `run` and `describe` apply orders
+        self._problem = ""  # why the last attempt to apply orders has failed; empty if it has not
         self.events.subscribe(SIGNING_KEYS, lambda _: self._has_orders.set())
 
     async def describe(self) -> NodeKeys:
-        """The keys and their use, with all orders that this node has by now."""
+        """This node's keys, and the sessions that use each. It first writes any waiting orders into the keys files."""
         if not (verifiers := self._verifiers()):
             return NodeKeys()
         sessions, doubt = await self._count_sessions()
@@ -126,23 +134,30 @@ class SigningKeys:
         }
 
     def _note_secrets(self) -> None:
-        """Remember from which key each secret is derived. A sealed token names only its secret, which may end first."""
-        if (guard := self.guard) and guard.seals.secrets is not self._secrets:
-            self._secrets = guard.seals.secrets
+        """Remember from which key each secret is derived.
+
+        Sessions with a sealed token are counted by the id of their secret. They must still be attributed to their key
+        after it has been removed, and its secrets with it.
+        """
+        if (guard := self.guard) and guard.seals.secrets is not self._noted_secrets:
+            self._noted_secrets = guard.seals.secrets
             for secret in guard.seals.secrets.values():
                 self._fingerprints.put(secret.ident, secret.fingerprint)
 
     async def _count_sessions(self) -> tuple[Counter[str], str]:
-        """The sessions of all processes by fingerprint of their key; and why there may be more, or else ""."""
+        """Count the sessions of all processes, by the fingerprint of their key.
+
+        Also return why the count may be too low; that text is empty if the count is complete.
+        """
         front = self.front
-        in_front = await front.key_sessions() if front else []
+        of_workers = await front.key_sessions() if front else []
         now = time.monotonic()
         self._note_secrets()
         sessions = Counter[str]()
-        for older, newer in (self.tokens.sessions(now), *(in_front or ())):
+        for older, newer in (self.tokens.sessions(now), *(of_workers or ())):
             # Each process counts in two halves of a time window. A session may be in both, so the larger one counts.
             sessions += self._by_fingerprint(older) | self._by_fingerprint(newer)
-        if in_front is None:
+        if of_workers is None:
             return sessions, "a worker process gives no answer"
         if now < self._started_at + WINDOW_S / 2:
             return sessions, f"it has run for less than {WINDOW_S / 2:g} s"
@@ -170,7 +185,8 @@ class SigningKeys:
     async def _wait_for_earlier_removals(self) -> None:
         """Wait a moment until all members have acknowledged each removal of a key.
 
-        This node then has all earlier removals, too. So if they would leave no key, all nodes refuse the same one.
+        Operators may remove different keys at different nodes at once. After the wait, this node has all earlier
+        removals too. So if together they would leave no key, all nodes refuse the same removal.
         """
 
         def is_settled(order: Durable) -> bool:
@@ -182,7 +198,10 @@ class SigningKeys:
             await asyncio.sleep(_ACKS_POLL_S)
 
     async def _apply_orders(self) -> None:
-        """Write the orders into their keys files, read these again, and warn if an order has failed."""
+        """Write the orders into their keys files, reload these, and warn if an order has failed.
+
+        The removal of a file's last key is refused. If this node has accepted that order, it withdraws it.
+        """
         verifiers = self._verifiers()
         by_file = defaultdict[Path, list[Durable]](list)
         for order in self._orders():

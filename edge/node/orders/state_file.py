@@ -1,7 +1,8 @@
 """The SQLite file in which a node stores orders: durable events, purges and revocations (docs/reference/orders.md).
 
 Every value is JSON with a CRC-32, because SQLite checks only its own structure. The purges of one transaction share one
-row: a thread needs the interpreter's lock again after each statement, and waits for it while the node is busy.
+row, to save statements: after each statement the thread needs the GIL again, and waits for it while the node is busy.
+Purges are numbered in the order of their arrival (their serial), and a row's key is the serial of its last purge.
 
 Everything here blocks, and runs in a thread.
 """
@@ -66,8 +67,8 @@ class Changes(NamedTuple):
     added: Contents
     removed_events: list[tuple[EventKind, str]]
     oldest: int  # purges with a lower serial may be removed
-    replaces_all: bool
-    replaces_revocations: bool
+    replaces_all: bool  # whether all stored events and purges are deleted first
+    replaces_revocations: bool  # whether all stored revocations are
 
 
 class StateFile(SqliteFile):
@@ -96,7 +97,7 @@ class StateFile(SqliteFile):
         return None
 
     def write(self, changes: Changes) -> None:
-        """Write changes, and sync them. Raises as `read` does."""
+        """Write changes in one transaction, and sync them to the disk. Raises as `read` does."""
         added = changes.added
         with self._errors():
             db = self._db or self._open()
@@ -140,6 +141,7 @@ def _read(db: sqlite3.Connection) -> Contents | None:
             raise DamagedStateError(f"purges before number {serial} are missing")
         purges += batch
         last = serial
+    # An older file that is opened read-only lacks this table.
     has_revocations = db.execute("SELECT 1 FROM sqlite_master WHERE name = 'revocations'").fetchone()
     stored = db.execute("SELECT json, crc FROM revocations") if has_revocations else ()
     revocations = [_decode(revocation_row, dict[Id, Revocation]) for revocation_row in stored]

@@ -2,6 +2,10 @@
 
 Changes that come during a write go together into the next one. If the file fails, the node goes on, says so to
 operators, and writes everything anew as soon as it can.
+
+Orders are durable events, purges and revocations. Purges are numbered in the order of their arrival at this node (their
+serial), and only the latest are kept. Beside the orders, the file has a summary (`StoredNode`): some peers, and the
+last purge that the cache has applied.
 """
 
 import asyncio
@@ -73,25 +77,28 @@ class OrderStore:
     on_event: Callable[[GossipEvent], None]  # called when the file fails or recovers
 
     def __post_init__(self) -> None:
-        self._changed_ids: dict[str, None] = {}  # of revocations, since the last write
-        self._written_ids = 0
+        self._changed_ids: dict[str, None] = {}  # ids whose revocation has changed since the last write
+        self._written_ids = 0  # revocations in the file, including outdated ones
         self._cluster = self.config.node.cluster
         self._caches = [str(Path(folder).absolute()) for folder in self.config.cache_folders]
         self._file = StateFile(Path(self.config.state_folder)) if self.config.state_folder else None
         self._thread = Workers("edge-state", 1, _JOBS_MAX)
+        # A confirmed purge is stored as applied only after this time, when a crash can no longer undo it.
         self._settle_s = NGINX_SETTLE_S if self.config.cache.backend == "nginx" else 0.0
-        self._confirmed: deque[tuple[float, int]] = deque()  # serials that have not settled, with their times
-        self._applied = 0
-        self._peers: list[Address] = []
-        self.contact_s = 0  # see `StoredNode`
-        self.has_joined = False
-        self._shift_s = -time.monotonic()  # the file's time minus the monotonic one
+        self._unsettled: deque[tuple[float, int]] = deque()  # time of confirmation and serial
+        self._applied = 0  # serial of the last purge that has settled
+        self._peers: list[Address] = []  # some other members, which the next start waits for
+        self.contact_s = 0  # the last hour in which this node was in its cluster with others; Unix time
+        self.has_joined = False  # set from outside; `contact_s` advances only after that
+        # The file's clock minus the monotonic one. The file's clock runs only while a node uses the file.
+        self._file_clock_offset_s = -time.monotonic()
         self._events: dict[tuple[EventKind, str], Durable] = {}  # in the file
-        self._written = _Version(None, 0)
+        self._written = _Version(None, 0)  # the orders that the file has
+        # `_applied`, `_peers` and `contact_s` as the file has them.
         self._written_summary: tuple[int, list[Address], int] | None = None
-        self._replaces_all = True
-        self._callbacks: list[Callback] = []
-        self._changed = asyncio.Event()
+        self._replaces_all = True  # the file's contents are not known, so the next write replaces them
+        self._callbacks: list[Callback] = []  # wait for the next write
+        self._changed = asyncio.Event()  # wakes `run`
         self.problem = "" if self._file else NO_FOLDER  # why orders are not stored
         self.errors = 0
         if self._file:
@@ -103,7 +110,10 @@ class OrderStore:
         return self._file is not None
 
     async def open(self) -> Restored:
-        """Read the file.
+        """Read the file, and return what it holds.
+
+        A file that is damaged, or belongs to another cluster, is renamed and counts as lost. A file that cannot be
+        written is still read as far as possible.
 
         Raises:
             ConfigError: another process uses it.
@@ -174,18 +184,21 @@ class OrderStore:
         """Take over the file's contents, with its times converted to this process's monotonic clock."""
         summary = contents.summary
         first = contents.last + 1 - len(contents.purges)
-        self._shift_s = summary.now - time.monotonic()  # the time without a process does not count
+        # The file's clock goes on where it has stopped: the time without a process does not count.
+        self._file_clock_offset_s = summary.now - time.monotonic()
         entries = [
-            Entry(serial, record, at - self._shift_s)
+            Entry(serial, record, at - self._file_clock_offset_s)
             for serial, (record, at) in enumerate(contents.purges, first)
         ]
-        trimmed_at = -math.inf if summary.trimmed_at is None else summary.trimmed_at - self._shift_s
+        trimmed_at = (
+            -math.inf if summary.trimmed_at is None else summary.trimmed_at - self._file_clock_offset_s
+        )
         self._events = {(event.kind, event.key): event for event in contents.events}
         self._applied = summary.applied
         self._peers = summary.peers
         if summary.contact_s is not None:
             self.contact_s = summary.contact_s
-        elif summary.peers:
+        elif summary.peers:  # the file has no time of contact, but the node has been in a cluster
             self._note_contact()
         self._written = _Version(None, contents.last)
         self._replaces_all = bool(self.problem)
@@ -229,11 +242,12 @@ class OrderStore:
     def _update_summary(self, settle_s: float) -> None:
         """Update the peers and the last applied purge. A purge counts as applied `settle_s` after it was confirmed."""
         now = time.monotonic()
-        confirmed = self._confirmed
-        if not confirmed or now - confirmed[-1][0] >= UPDATE_EVERY_S or not settle_s:
-            confirmed.append((now, self.node.purges.confirmed))
-        while confirmed and confirmed[0][0] <= now - settle_s:
-            _, self._applied = confirmed.popleft()
+        unsettled = self._unsettled
+        # While purges have to settle, one sample for each `UPDATE_EVERY_S` keeps the queue short.
+        if not unsettled or now - unsettled[-1][0] >= UPDATE_EVERY_S or not settle_s:
+            unsettled.append((now, self.node.purges.confirmed))
+        while unsettled and unsettled[0][0] <= now - settle_s:
+            _, self._applied = unsettled.popleft()
         view = self.node.view()
         others = [node.member.address for node in view.alive if node.name != view.self_name]
         if others:
@@ -247,7 +261,7 @@ class OrderStore:
     def _changes(self) -> Changes:
         """The next transaction. From now on, its events and revocations count as being in the file."""
         streams = self.node.purges.streams
-        shift_s = self._shift_s
+        offset_s = self._file_clock_offset_s
         # The purges in the file must have no gap. If the next one is no longer kept, everything is written anew.
         replaces_all = self._replaces_all or self._written.purge_serial + 1 < streams.oldest
         before = {} if replaces_all else self._events
@@ -266,11 +280,12 @@ class OrderStore:
             peers=self._peers,
             heads=streams.heads(),
             applied=self._applied,
-            now=time.monotonic() + shift_s,
-            trimmed_at=streams.trimmed_at + shift_s if math.isfinite(streams.trimmed_at) else None,
+            now=time.monotonic() + offset_s,
+            trimmed_at=streams.trimmed_at + offset_s if math.isfinite(streams.trimmed_at) else None,
             contact_s=self.contact_s,
         )
-        rows = [(entry.record, entry.ordered_at + shift_s) for entry in entries]
+        rows = [(entry.record, entry.ordered_at + offset_s) for entry in entries]
+        # Changed revocations are appended, so outdated ones pile up in the file until all are written anew.
         table = self.revocations.entries
         replaces_ids = replaces_all or self._written_ids > 2 * len(table) + _OUTDATED_MIN
         if replaces_ids:
