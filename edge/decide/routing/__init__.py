@@ -3,7 +3,7 @@
 A viewer may ask any node, and there is no controller that knows all viewers. A node that is near keeps playback
 smooth, and few nodes for each stream keep caches warm, but a crowd must not all go to the same one. So each node
 computes the answer from its own view of the cluster, by rules that give equal answers for equal views. It takes the
-nearest zone that has room. In that zone, a hash of the path ranks the nodes, and a bound on load passes over those
+nearest zone that has room. In that zone, a hash of the path ranks the nodes, and a bound on load skips those
 that are much fuller than the mean.
 
 Take a viewer in Pune, whose three nodes are at 30%, 30% and 60% of their capacity. The mean is 40%, and a node gets no

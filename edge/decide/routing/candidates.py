@@ -1,5 +1,8 @@
 """Chooses between the nodes, given their loads.
 
+A load is a node's viewers over its capacity. A tier is a set of zones that are equally near to the viewer. Its nodes
+form one group, or two if some are in the network of the viewer's provider. The `Layout` gives each node an index.
+
 Rendezvous hashing (Thaler and Ravishankar 1998) sends the viewers of a path to few caches. The load bound (Mirrokni
 et al. 2016) keeps each of these from overload, and a second choice (Mitzenmacher 2001) evens out the rest: of the
 nodes below the bound, the first by hash gets the viewer unless the second is clearly less loaded. If all nodes of a
@@ -50,7 +53,7 @@ class Choice(NamedTuple):
     load_limit: float
     note: str = ""
     is_current: bool = False  # whether the viewer stays at this node
-    # In a busy zone: load from which on a node does not keep the viewers of its paths.
+    # In a busy zone: load at or above which a node does not keep the viewers of its paths.
     busy_limit: float = math.inf
     is_spread: bool = False  # whether a hash of the viewer, not of the path, led to this node
 
@@ -71,10 +74,10 @@ class Candidates:
         self.layout = layout
         self.nodes = nodes
         self.policy = policy
-        self._bound = policy.assigned_bound
+        self._bound = policy.assigned_bound  # the load limit as a multiple of the mean load
         # By index of the node:
-        self.loads = [math.inf] * len(nodes)  # viewers over capacity
-        # Load from which on a degraded node rejects new viewers.
+        self.loads = [math.inf] * len(nodes)  # infinite, and so above every limit, if it is no candidate
+        # Load at or above which a degraded node rejects new viewers.
         self.new_viewer_limits = [math.inf] * len(nodes)
         self._load_per_viewer = [0.0] * len(nodes)
         # By index of the zone:
@@ -87,9 +90,10 @@ class Candidates:
         self.set_pending(pending)
 
     def _add_node(self, index: int, node: NodeView) -> None:
+        """Enter a candidate's reported load, and add it to the sums of its zone."""
         zone = self.layout.zone_of[index]
         load = node.load.value if node.load else None
-        if load is None:  # it has not reported its load yet
+        if load is None:  # it has not reported its load yet, and counts as an empty node with a capacity of 1
             self.loads[index] = 0.0
             self._capacity[zone] += 1
             return
@@ -103,7 +107,8 @@ class Candidates:
         self._capacity[zone] += capacity
 
     def set_pending(self, pending: Mapping[str, int]) -> None:
-        """Set which viewers are on their way to nodes, in place of all that were counted before."""
+        """Replace the counts of viewers who were sent to nodes, but are not in their reported loads yet."""
+        # A node that is no longer named returns to its reported load.
         counts = dict.fromkeys(self._pending, 0)
         for name, count in pending.items():
             if (index := self.layout.index.get(name)) is not None:
@@ -128,7 +133,7 @@ class Candidates:
         return index is not None and self._capacity[index] > 0
 
     def load_limit(self, tier: Tier) -> float:
-        """The load from which on the nodes of a tier get no more viewers."""
+        """The load at or above which the nodes of a tier get no more viewers."""
         return self._limit_for(self._tier_load(tier))
 
     def _tier_load(self, tier: Tier) -> float:
@@ -164,7 +169,10 @@ class Candidates:
         return None
 
     def choose_any(self, query: RouteQuery, new: bool) -> Choice | None:
-        """Choose between all nodes that may take the viewer at all, if each tier is at its limit."""
+        """Choose among all nodes, wherever they are. This is the fallback when every tier is at its load limit.
+
+        The limit is then a multiple of the mean load of all usable nodes, and may exceed the full load.
+        """
         limits = zip(self.loads, self.new_viewer_limits, strict=True)
         loads = [load for load, new_limit in limits if load < math.inf and (load < new_limit or not new)]
         if not loads:
@@ -194,12 +202,17 @@ class Candidates:
     def _choose_evenly(
         self, tier: Tier, group: Group, query: RouteQuery, new: bool, mean_load: float
     ) -> Choice | None:
-        """In a busy tier: a first node of the path up to the mean load, or else the best of the viewer's few."""
+        """Choose a node in a busy tier, where even loads matter more than warm caches.
+
+        One of the path's first `BUSY_RANKS` nodes gets the viewer if it is hardly above the mean load. Otherwise the
+        least loaded of a few nodes that the viewer's hash picks does. None if all of those are at the load limit.
+        """
         limit = self._limit_for(mean_load)
         loads = self.loads
         path = query.path
         busy_limit = min(limit, mean_load + BUSY_MARGIN)
         viewer_hash = crc32(query.viewer.encode(errors="replace"))
+        # The viewer's slice of a large group: the product and the shift scale the 32-bit hash to an index.
         part = group.slices[viewer_hash * len(group.slices) >> 32] if group.slices else group
         order = part.orders.get(path) or self.layout.order(part, path)
         for rank, node in enumerate(order[:BUSY_RANKS], 1):
@@ -226,7 +239,11 @@ class Candidates:
         return not new or self.loads[node] < self.new_viewer_limits[node]
 
     def _choose(self, tier: Tier, group: Group, query: RouteQuery, new: bool, limit: float) -> Choice | None:
-        """Choose a node of a group. Nodes that leave the viewer to others are used if there is no other."""
+        """Choose a node of a group, in up to three attempts.
+
+        The first is in the viewer's slice of a large group, and the second in the whole group. In both, a node near the
+        limit may leave the viewer to others (`offload_reason`). The last attempt accepts such a node too.
+        """
         if query.viewer:
             if group.slices:
                 part = group.slices[crc32(query.viewer.encode(errors="replace")) * len(group.slices) >> 32]

@@ -3,6 +3,9 @@
 Nodes decide alone. Each uses an equal part of a CDN's bound, so all together stay within it. Members that cannot be
 reached keep their part: on the other side of a network partition they may still send viewers there. A node that joins
 or restarts gets its part little by little, while the viewers stop counting who were sent there before.
+
+A CDN's bound is its setting `max_mbps`. Nodes do not see viewers leave a CDN, so each viewer counts for `session_s`.
+Steered players are those that follow content steering, which moves them in groups called shards.
 """
 
 import math
@@ -54,8 +57,9 @@ class Membership(NamedTuple):
 
     @classmethod
     def of(cls, view: ClusterView, age_s: float) -> Membership:
-        """That of the node that has the view; `age_s` is the time since it started."""
+        """The membership of the node whose view this is; `age_s` is the time since that node started."""
         members = [node.member for node in view.nodes if node.member.status is not Status.LEFT]
+        # A member's generation is the time of its start, in seconds.
         starts = {member.name: generation_of(member.incarnation) for member in members}
         later_s = starts.get(view.self_name, 0) - min(starts.values(), default=0)
         return cls(max(1, len(members)), age_s if later_s > _STARTED_TOGETHER_S else math.inf)
@@ -77,14 +81,14 @@ class CdnState:
 
     def __init__(self, cdn: Cdn) -> None:
         self.cdn = cdn
-        self.checks = 0
+        self.checks = 0  # health checks
         self.checks_failed = 0
         self.failed_in_row = 0
         self.sent = dict.fromkeys(Need, 0)  # viewers that this node sent there
         self.full = 0  # viewers who did not get it, because this node's part of the bound is used up
         self.denied = 0  # viewers who did not get it, because they may not have its token or stream
         self.reports = ThroughputReports()  # for operators; no choice depends on them
-        self._sessions: dict[str, float] = {}  # by viewer, when it began; the oldest first
+        self._sessions: dict[str, float] = {}  # viewer → time at which they were sent there; the oldest first
 
     @property
     def healthy(self) -> bool:
@@ -115,7 +119,10 @@ class CdnState:
         return len(self._sessions)
 
     def add(self, viewer: str, node: Membership, now: float) -> bool:
-        """Count a viewer, unless this node's part of the bound is used up. A viewer counts only once."""
+        """Count a viewer, and return True; False if this node's part of the bound is used up.
+
+        A viewer who is counted already is always accepted. A CDN without a bound accepts all, and counts none.
+        """
         if not self.cdn.max_mbps:
             return True
         viewers = self.viewers(now)
@@ -136,7 +143,8 @@ class CdnSelector:
     def __init__(self, cdns: Iterable[Cdn] = ()) -> None:
         self.states: tuple[CdnState, ...] = ()
         self.needs = frozenset[Need]()  # that some CDN is meant for
-        self.overflowing: set[float] = set()  # load limits at which the last session has found no room
+        # The load limits at which the last new session has found no node with room.
+        self.overflowing: set[float] = set()
         self.replace(cdns)
 
     def replace(self, cdns: Iterable[Cdn]) -> None:

@@ -1,4 +1,9 @@
-"""Explains a routing decision: why the chosen node was chosen, and why each other node was not."""
+"""Explains a routing decision: why the chosen node was chosen, and why each other node was not.
+
+The router ranks zones in tiers by their distance from the viewer. A tier has a group of nodes in the network of the
+viewer's provider, and one of the others. A large group is divided into slices, of which each viewer uses one. Within a
+group or slice, a hash of the path ranks the nodes.
+"""
 
 import math
 
@@ -20,6 +25,7 @@ def explain(table: RoutingTable, query: RouteQuery) -> Explanation:
     choice = table.choose(query)
     answer = table.answer_for(query, choice) if choice else None
     nodes = [_explain_node(table, query, choice, node) for node in table.view.nodes]
+    # The chosen node comes first, then the others by rank, and last those without a rank.
     nodes.sort(
         key=lambda candidate: (
             not answer or candidate.node != answer.node,
@@ -36,10 +42,10 @@ def _explain_node(table: RoutingTable, query: RouteQuery, choice: Choice | None,
     member = node.member
     if why := _why_unavailable(node):
         return Candidate(member.name, member.zone, member.isp, node.ratio, None, 0, why)
-    candidates = table.candidates[is_last_resort(node)]
+    candidates = table.candidates[is_last_resort(node)]  # 0: the normal nodes; 1: the last resorts
     index = candidates.layout.index[member.name]
     load = candidates.loads[index]
-    if choice is None or candidates is not choice.candidates:
+    if choice is None or candidates is not choice.candidates:  # no node of its kind was chosen
         verdict = f"level {node.level}: {_RESTRICTED}"
         if is_last_resort(node):
             verdict = f"{last_resort_reason(node)}: used only if no other node can take the viewer"
@@ -47,8 +53,8 @@ def _explain_node(table: RoutingTable, query: RouteQuery, choice: Choice | None,
     tier, distance = _tier_of(index, query, choice)
     limit = candidates.load_limit(tier) if distance else choice.load_limit
     group = next(group for group in tier.groups if index in group.nodes)
-    is_divided = any(part is choice.group for part in group.slices)
-    if is_divided and index in choice.group.nodes:
+    chose_from_slice = any(part is choice.group for part in group.slices)
+    if chose_from_slice and index in choice.group.nodes:
         group = choice.group
     rank = 0 if distance else candidates.layout.order(group, query.path).index(index) + 1
     if index == choice.node:
@@ -59,7 +65,7 @@ def _explain_node(table: RoutingTable, query: RouteQuery, choice: Choice | None,
         verdict = "full" if load >= table.policy.full_load else "above the load limit"
     elif distance:
         verdict = "farther away" if distance > 0 else "nearer, but the viewer's current node is good enough"
-    elif group is not choice.group and is_divided:
+    elif group is not choice.group and chose_from_slice:
         verdict = "for other viewers: each uses a part of a large zone"
     elif group is not choice.group:
         verdict = f"not in isp {query.isp}" if query.isp else "not preferred"

@@ -12,7 +12,11 @@ Target = list[str] | Place
 
 
 def host_names(view: ClusterView, apex: str) -> dict[str, Target]:
-    """The targets by full name. If a zone and a node have the same name, it is the zone's."""
+    """What each DNS name of a node or zone below the domain `apex` resolves to, by full name.
+
+    A node's name gives its own addresses. A zone's name gives those of its healthiest nodes that take viewers;
+    `fitness` is lower for healthier nodes. If a zone and a node have the same name, it is the zone's.
+    """
     # The fittest nodes come last, so they win if several nodes have the same name.
     targets: dict[str, Target] = {
         name: list(node.member.node_ips)

@@ -64,7 +64,7 @@ class Candidate(NamedTuple):
     zone: str
     isp: str
     load: float  # viewers over capacity, with the viewers who are on their way
-    allowed: float | None  # load from which on it gets no more viewers; None: it gets none at any load
+    allowed: float | None  # load at or above which it gets no more viewers; None: it gets none at any load
     rank: int  # position by hash among equally near nodes, from 1; 0: it was not considered
     verdict: str  # why it was chosen or not
 

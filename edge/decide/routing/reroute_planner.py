@@ -3,6 +3,10 @@
     a path is bad → a few try the nearest zone with room → better: the rest follow in steps → they return in steps
                                                          → no better: the next zone, then a CDN; at last they stay
 
+A place is the viewers of one provider in one zone. A path is their network route to a source, which is a zone or a CDN.
+A reroute divides them into groups, and moves groups from the bad zone to targets, which are other sources. A trial
+sends a few groups to a new target to measure it. A relapse is a return after which the path is bad again.
+
 A thin link looks well once most viewers have left it. So a return stops at the step after which viewers get less there
 than elsewhere, and that step is undone only if the path is bad again.
 
@@ -37,7 +41,7 @@ REROUTES_MAX = 32
 TURN_S = 2.0
 _TURNS = 8
 
-# Loads are viewers over the number from which on a zone is full.
+# Loads are viewers over the number at which a zone is full.
 _FILL_LOAD = 0.8  # a zone takes groups up to this load
 _KEEP_LOAD = 0.95  # and gives some back above this one
 
@@ -75,7 +79,7 @@ class Situation(NamedTuple):
     """All that a decision depends on."""
 
     paths: Mapping[NetworkPath, PathStats]
-    bad: Collection[NetworkPath]
+    bad: Collection[NetworkPath]  # the paths on which viewers do badly
     loads: Mapping[str, ZoneLoad]  # by zone
     choices: Sequence[str]  # the other zones, the nearest first, and then CDNs
     reroutes: Reroutes
@@ -98,7 +102,8 @@ class Situation(NamedTuple):
     def is_bad(self, reroute: Reroute) -> bool:
         """Whether those who stay do badly, or cannot reach their zone at all.
 
-        The latter shows only by comparison: if 8 of 16 groups have moved and give 40 samples, the other 8 should too.
+        Viewers who cannot reach the zone send no samples, so that shows only by comparison. If 8 of 16 groups have
+        moved and give 40 samples, the other 8 should give about 40 too. If they give none, they are cut off.
         """
         here = self.stats(reroute, reroute.bad_zone)
         staying = len(reroute.staying)
@@ -171,7 +176,10 @@ def next_step(reroute: Reroute, seen: Situation) -> Reroute | None:
 
 
 def _leave_target(reroute: Reroute, seen: Situation) -> Reroute | None:
-    """Take groups from a target that is lost, bad as well, or needed by its own viewers."""
+    """Take groups away from a target that is lost, has become bad as well, or is too full.
+
+    A lost target loses its groups at once. The other two cases wait until the figures show the last step.
+    """
     has_settled = seen.now >= reroute.changed_at + _SETTLE_S
     for target in reroute.used:
         if target.source not in seen.choices:
@@ -229,7 +237,11 @@ def _end_trial(reroute: Reroute, seen: Situation) -> Reroute | None:
 
 
 def _move_more(reroute: Reroute, seen: Situation) -> Reroute | None:
-    """Double the groups that have moved: 1, 2, 4, 8. After a relapse, only undo one step of the return."""
+    """Move more groups away from the bad zone, if those who stay still need that.
+
+    Each step doubles the groups that have moved: 1, 2, 4, 8. After a relapse, a step only undoes one step of the
+    return. If no target has room and no trial can begin, the phase becomes `STAYING`.
+    """
     staying = len(reroute.staying)
     if reroute.phase is Phase.RETURNING:  # a move during a return is a relapse
         reroute = replace(reroute, relapses=reroute.relapses + 1)
@@ -302,6 +314,7 @@ def _begin_trial(reroute: Reroute, seen: Situation, offered: tuple[int, ...]) ->
     zones = [source for source in untried if source not in cdns]
     # The nearest zone where most of the trial fits comes first. A small part may have too few viewers for a verdict.
     zones.sort(key=lambda zone: -min(wanted, seen.room(reroute, zone, _FILL_LOAD)))
+    # Once `_FAILED_ZONES_MAX` targets were no better, only CDNs are tried.
     failed = sum(not target.has_helped for target in judged)
     for source in cdns if failed >= _FAILED_ZONES_MAX else zones + cdns:
         if groups := _groups_for(reroute, seen, source, offered[:wanted]):
@@ -364,8 +377,8 @@ def other_zones(view: ClusterView) -> list[str]:
         member.zone: (member.region != own.region, distances.get(member.zone, math.inf), member.zone)
         for member in (node.member for node in view.nodes if node.takes_viewers or _serves_normally(node))
         if member.zone not in ("", own.zone)
-        and member.viewer_url != own.viewer_url
-        and (member.region == own.region or not view.regions)
+        and member.viewer_url != own.viewer_url  # the same URL would be the same path
+        and (member.region == own.region or not view.regions)  # with regions, reports come only from its own
     }
     return sorted(ranks, key=ranks.__getitem__)
 
@@ -382,10 +395,11 @@ class ReroutePlanner:
 
     zone: str  # of the node
     shards: int  # of content steering
-    full_load: float  # share of its capacity from which on a node gets no new viewers
+    full_load: float  # share of its capacity at or above which a node gets no new viewers
 
     def __post_init__(self) -> None:
-        self._due_since = dict[tuple[ZoneIsp, Reroute | None, Phase], float]()  # by state and next phase
+        # Place, its current reroute, and the phase of the next step → since when that step has been due.
+        self._due_since = dict[tuple[ZoneIsp, Reroute | None, Phase], float]()
 
     def plan(
         self,
@@ -430,6 +444,7 @@ class ReroutePlanner:
         running = {place: reroute for place, reroute in reroutes.items() if reroute.phase is not Phase.ENDED}
         for (place, source), stats in paths.items():
             if source == self.zone and place not in running and (place, source) in bad:
+                # It is a relapse if the place's previous reroute, which is kept for a while, has ended with a return.
                 ended = reroutes.get(place)
                 has_returned = ended and any(target.has_helped is not False for target in ended.targets)
                 running[place] = Reroute(

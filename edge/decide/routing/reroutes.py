@@ -1,7 +1,9 @@
 """A reroute: viewers of one place use other zones or CDNs, because their path to a zone is bad.
 
-They are divided into groups. Group 0 always stays, and shows when the path is well again. A durable event tells all
-nodes, and the newest of a place counts. `reroute_planner` decides.
+A place is the viewers of one provider in one zone. They are divided into groups, which move one by one. Group 0 always
+stays, and shows when the path is well again. Content steering addresses viewers by shard, a zone and a number; that
+number modulo `groups` is the group. A durable event tells all nodes of a reroute, and the newest of a place counts.
+`reroute_planner` decides.
 """
 
 from collections.abc import Mapping
@@ -107,7 +109,7 @@ class Reroute(Struct, frozen=True, array_like=True):
         a shard gives its group (see `target_of`).
         """
         target = self.target_at(shard.zone)
-        if address is None:
+        if address is None:  # a running session keeps its number, and so its group
             return Shard(self.bad_zone, shard.number) if target else shard
         group = self.group_of(address)
         if target and target.groups:

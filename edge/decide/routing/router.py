@@ -24,11 +24,11 @@ _SEARCHES_MAX = 64
 
 
 class RoomSearch(NamedTuple):
-    """The terms on which a node counts as having room for a new viewer."""
+    """The conditions under which a node counts as having room for a new viewer."""
 
-    limit: float  # of its load
-    offer: Offer = Offer()  # gives its capacity
-    with_this_node: bool = False  # False: neither this node nor its zone address counts
+    limit: float  # the highest load (viewers over capacity) that it may have with that viewer
+    offer: Offer = Offer()  # the bitrate that each viewer is to get; the lower it is, the higher the capacity
+    with_this_node: bool = False  # False: leave out this node, and those that share its URL (zone address)
 
     def select(self, view: ClusterView, pending: Mapping[str, int]) -> ClusterView:
         """The view with only the nodes that have room, each with its capacity at the offer.
@@ -51,10 +51,11 @@ class PendingViewers:
     """Viewers that this node has sent to other nodes, and that are not in their reported loads yet."""
 
     def __init__(self) -> None:
-        self._sent: dict[str, deque[tuple[int, int]]] = {}  # by node: time step and number of viewers
+        # Node → (time step of `STEP_S`, viewers who were sent there in that step), the oldest step first.
+        self._sent: dict[str, deque[tuple[int, int]]] = {}
 
     def add(self, node: str, now: float, viewers: int = 1) -> None:
-        """Count viewers who were sent to `node`."""
+        """Count viewers who were sent to `node`, and forget those who were sent more than `EXPIRES_S` ago."""
         step = int(now / STEP_S)
         sent = self._sent.get(node)
         if sent is None:
@@ -69,7 +70,10 @@ class PendingViewers:
                 sent.popleft()
 
     def counts(self, view: ClusterView, now: float) -> dict[str, int]:
-        """Viewers by node who were probably sent there after its last reported load was measured."""
+        """Viewers by node who were probably sent there after its last reported load was measured.
+
+        Viewers who were sent earlier are in that load, or have gone elsewhere. They are forgotten.
+        """
         if not self._sent:
             return {}
         counts: dict[str, int] = {}
@@ -108,8 +112,8 @@ class Router:
         self._view = view
         self._pending = PendingViewers() if pending is None else pending
         self._table: RoutingTable | None = None
-        self._checked_at = -math.inf
-        self._restricted = BoundedDict[RoomSearch, Router](_SEARCHES_MAX)
+        self._checked_at = -math.inf  # when `_table` was last compared with the view
+        self._restricted = BoundedDict[RoomSearch, Router](_SEARCHES_MAX)  # cached results of `restricted_to`
 
     def table(self, now: float) -> RoutingTable:
         """The current table. It is at most `ClusterView.max_age_s` old, and only rebuilt if something changed."""

@@ -1,6 +1,7 @@
 """Divides the viewers of a zone into shards, and ranks the nodes for each shard by rendezvous hashing.
 
-Capacities count, current loads do not.
+A shard is a group of viewers that content steering moves together. Its owner is the first node in its order. The
+ranking depends on the capacities of the nodes, not on their current loads.
 """
 
 import functools

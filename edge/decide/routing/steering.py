@@ -9,6 +9,9 @@ answer names it.
 
 Nodes with the same zone address count as one node, whose name is made from the address. It keeps the shards of its own
 zone when it is full, because routing sends the new viewers elsewhere. It hands some over only when it is overloaded.
+
+A zone address is one URL for several nodes of a zone. A pathway is the standards' word for a source that a player can
+choose. A last resort is a node that is so degraded that it gets viewers only if no other node can take them.
 """
 
 import functools
@@ -92,7 +95,7 @@ class _LoadedNode(NamedTuple):
 
     node: NodeView
     load: float
-    full_load: float  # load from which on it counts as full
+    full_load: float  # load at or above which it counts as full
 
 
 class _Zone:
@@ -159,10 +162,11 @@ class SteeringTable:
     def __init__(self, view: ClusterView, policy: SteeringPolicy) -> None:
         self.view = view
         self._policy = policy
+        # If bandwidth is short, a node's capacity is the viewers who fit at the bitrate that the cluster can give all.
         view = at_fair_share(view)
         self._me = view.node(view.self_name)
         self._draining: list[NodeView] = []  # alive, but not to be used if there is any other node
-        self._regions: dict[str, str] = {}
+        self._regions: dict[str, str] = {}  # zone → region, also for zones without a live node
         by_zone: dict[str, list[NodeView]] = {}
         self._nodes = merge_by_address(view.nodes)
         for node in self._nodes:
@@ -171,7 +175,7 @@ class SteeringTable:
                 continue
             if node.takes_viewers:
                 by_zone.setdefault(node.member.zone, []).append(node)
-            elif node.load and node.load.value.capacity:
+            elif node.load and node.load.value.capacity:  # a node with capacity 0 never serves viewers
                 self._draining.append(node)
         self._zones = {zone: _Zone(nodes, policy) for zone, nodes in by_zone.items()}
 
@@ -197,6 +201,7 @@ class SteeringTable:
         # Full nodes and last resorts are listed only to fill the list, or to name a second zone.
         if len(order) < count or _is_one_zone(order):
             order += [*skipped.full, *skipped_elsewhere.full, *self._last_resort_nodes(shard)]
+        # Draining nodes are listed only if there is no other node at all.
         order = list(_new_pathways(order or _own_zone_first(shard, self._draining)))
         if not order:
             return None
@@ -215,7 +220,11 @@ class SteeringTable:
         return max(1, round(self._policy.ttl_s * spread))
 
     def _nodes_in_zone(self, shard: Shard, skipped_before: SkippedNodes, skipped: _Skipped) -> list[NodeView]:
-        """Up to `pathways` nodes of the shard's zone that are not full; those that hand over the shard come last."""
+        """The nodes of the shard's own zone that are not full, in the shard's order.
+
+        It stops at `pathways` nodes that keep the shard. Those that hand it over follow them. Full nodes and those that
+        hand it over are added to `skipped`. `skipped_before` is that of the previous answer, for hysteresis.
+        """
         zone = self._zones.get(shard.zone)
         if zone is None or not zone.capacities:
             return []
@@ -258,6 +267,7 @@ class SteeringTable:
     def _nodes_with_capacity(
         self, zone: _Zone, shard: Shard, skipped_before: SkippedNodes, skipped: _Skipped
     ) -> Iterator[NodeView]:
+        """The nodes of a zone that are not full, in the shard's order. Full ones are added to `skipped`."""
         for name in rank_for_shard(zone.capacities, shard):
             loaded = zone.nodes[name]
             if self._is_full(loaded, skipped_before):
@@ -314,7 +324,7 @@ class SteeringTable:
         return f"{reason}; other nodes have joined or recovered"
 
     def _why_skipped(self, shard: Shard, name: str, previous: SteeringAnswer) -> str:
-        """Why a node of the previous order lost its place; empty if it did not."""
+        """Why a node of the previous order has lost its place; empty if it has not, or was skipped already."""
         node = next((candidate for candidate in self._nodes if candidate.name == name), None)
         if node is None:
             return "is no longer a member"

@@ -1,4 +1,8 @@
-"""Routing for one view of the cluster, prepared for many queries."""
+"""Routing for one view of the cluster, prepared for many queries.
+
+The `Layout` gives each node an index, and ranks zones in tiers by their distance from a viewer. `Candidates` adds the
+loads (viewers over capacity), and chooses a node.
+"""
 
 import math
 from collections.abc import Mapping
@@ -39,6 +43,7 @@ class RoutingTable:
         self.pending = pending  # set it with `set_pending`
         nodes = [node for node in view.nodes if _is_placed(node)]
         self._layout: Layout = _build_layout(view, nodes, previous._layout if previous else None)
+        # Names of the nodes that viewers reach at a URL that their zone shares.
         self.with_zone_address = {node.name for node in nodes if node.member.zone_url}
         # Both lists have the indexes of the layout, with None for each node that is not of their kind.
         normal: list[NodeView | None] = []
@@ -64,7 +69,8 @@ class RoutingTable:
 
     def choose(self, query: RouteQuery) -> Choice | None:
         """As `route`, without the text of the reason."""
-        # Prefer a node that accepts new viewers even for those who may be watching already.
+        # The first round uses only nodes that accept new viewers. A viewer who is watching already gets a second round,
+        # with the degraded nodes that accept no new ones.
         for as_new in (True,) if query.new else (True, False):
             for candidates in self.candidates:
                 choice = candidates.choose_nearest(query, as_new) or candidates.choose_any(query, as_new)
@@ -108,7 +114,10 @@ class RoutingTable:
         return f"zone {zone} {problem}, {label}"
 
     def _prefer_asked_node(self, query: RouteQuery, best: Choice) -> Choice:
-        """This node, if it is as near as the best one and below the load limit. Its viewers need no redirects."""
+        """Choose the node that got the request, if it is as near as `best` and below the load limit; else `best`.
+
+        That saves the viewer a redirect.
+        """
         candidates = best.candidates
         asked = self._layout.index.get(self.view.self_name)
         if asked is None or asked == best.node:
@@ -131,6 +140,7 @@ class RoutingTable:
             return best
         load = loads[current]
         best_load = loads[best.node]
+        # A node that is no candidate has an infinite load, and so is left in either case.
         if load >= (candidates.new_viewer_limits[current] if new else math.inf):
             return best
         tiers = layout.tiers(query)  # the nearest first
@@ -161,7 +171,7 @@ def route(
 def _is_placed(node: NodeView) -> bool:
     """Whether a node has a place in the layout. Suspect and unhealthy nodes keep theirs, as they may soon recover."""
     member = node.member
-    has_capacity = node.load is None or node.load.value.capacity > 0
+    has_capacity = node.load is None or node.load.value.capacity > 0  # assumed, until its first report
     return has_capacity and member.status in (Status.ALIVE, Status.SUSPECT) and bool(member.public)
 
 

@@ -110,18 +110,21 @@ class Layout:
         previous: Layout | None = None,
     ) -> None:
         self.inputs = (placements, regions, distances)
-        self.basis: object = None  # from which the caller created the inputs
+        # The raw data from which the caller has derived `inputs`. It compares them to see if the layout still fits.
+        self.basis: object = None
+        # Nodes and zones are referred to by their index in `names` and `zones`.
         self.names = [placement.name for placement in placements]
         self.index = {placement.name: index for index, placement in enumerate(placements)}
         self.zones = sorted({placement.zone for placement in placements})
         self.zone_index = {zone: index for index, zone in enumerate(self.zones)}
+        # Index of a node → index of its zone.
         self.zone_of = [self.zone_index[placement.zone] for placement in placements]
         self._placements = placements
         self._regions = regions
         self._distances = distances
-        self._tiers: dict[tuple[str, str, str], Tiers] = {}
-        self._groups: dict[tuple[tuple[int, ...], str], Group] = {}
-        self._cached_ranks: int = 0
+        self._tiers: dict[tuple[str, str, str], Tiers] = {}  # cached, by the viewer's zone, region and isp
+        self._groups: dict[tuple[tuple[int, ...], str], Group] = {}  # cached, by nodes and label
+        self._cached_ranks: int = 0  # total length of the orders that the groups have cached
         if previous and previous._placements == placements:
             self._groups = previous._groups
             self._cached_ranks = previous._cached_ranks
@@ -137,7 +140,7 @@ class Layout:
         return tiers
 
     def order(self, group: Group, path: str) -> tuple[int, ...]:
-        """The order of a group for a path, cached."""
+        """The nodes of a group in their order for a path. It is cached; a full cache is emptied completely."""
         order = group.orders.get(path)
         if order is None:
             order = group.order(path)
@@ -159,7 +162,8 @@ class Layout:
         zone = query.zone
         region = query.region or self._regions.get(zone, "")
         has_nodes = bool(zone) and zone in self.zone_index
-        if not (has_nodes or region or zone in self._distances):
+        is_place_known = has_nodes or region or zone in self._distances
+        if not is_place_known:
             yield self._build_tier(range(len(self.zones)), query.isp, "any zone", far=True)
             return
         if has_nodes:
@@ -176,6 +180,7 @@ class Layout:
             yield self._build_tier(indexes, query.isp, label, far=True)
 
     def _build_tier(self, zone_indexes: Iterable[int], isp: str, label: str, *, far: bool = False) -> Tier:
+        """The tier of some zones. If it has nodes in the network of the provider `isp`, they form a first group."""
         zones = tuple(zone_indexes)
         nodes = [index for index, zone in enumerate(self.zone_of) if zone in zones]
         of_isp = [index for index in nodes if isp and self._placements[index].isp == isp]
@@ -213,6 +218,7 @@ def _divide(group: Group) -> tuple[Group, ...]:
         return ()
     # A power of two, which seldom changes: 2 slices from 96 nodes on, and 4 from 192.
     count = 2 ** ((size // SLICE_MIN).bit_length() - 1)
+    # Each node's multiplier is a hash of its name; 32 bits of it are used.
     name_hashes = [(factor >> (MIDDLE_SHIFT // 2)) & (MASK >> 32) for factor, _ in group.hash_params]
     by_hash = sorted(range(size), key=name_hashes.__getitem__)
     slices = []

@@ -1,4 +1,8 @@
-"""Decisions about nodes that share a zone address. A proxy or the network decides which of them gets a request."""
+"""Decisions about nodes that share a zone address. A proxy or the network decides which of them gets a request.
+
+A zone address is one URL that leads to several nodes of a zone. A last resort is a node that is so degraded that it
+gets viewers only if no other node can take them.
+"""
 
 import re
 from collections import Counter
@@ -47,7 +51,8 @@ def own_share(own: ViewerSample, others: Iterable[Collection[int]]) -> float | N
         others: the hashes in the samples of the other nodes.
     """
     samples = [own, *others]
-    # Above the highest hash of a full sample, nothing is known about its node.
+    # A sample has the viewers with the lowest hashes. So if it is full, it does not tell whether its node has seen a
+    # viewer with a higher hash. Only viewers up to the lowest such bound are compared.
     known_max = min((max(sample) for sample in samples if len(sample) >= SAMPLE_SIZE), default=HASHES)
     seen_by = Counter(viewer for sample in samples for viewer in dict.fromkeys(sample))  # how many nodes
     weights = {viewer: weight for viewer, weight in own.items() if viewer <= known_max}
@@ -59,6 +64,8 @@ def proxy_weight(view: ClusterView) -> int:
     """The weight that a proxy should give this node, 1 to 100: never 0, because all nodes may be full or failing.
 
     It follows the capacity, relative to the largest one. It falls while the node is fuller than the others.
+
+    It is 100 if there is no healthy node to compare with, and changes in steps of `_WEIGHT_STEP`.
     """
     me = view.node(view.self_name)
     others = [node.load.value for node in sharing_address(view) if node.load and fitness(node) == 0]

@@ -5,6 +5,9 @@ in the order of HTTP routing, nearest first. The intake falls gradually with the
 the load at which as many viewers come as go. A threshold would send all of them back and forth.
 
 Nothing here depends on which node asks, so name servers with equal views give equal answers.
+
+A place is where a viewer is: a zone and a region. A tier is a set of zones that are equally near to it. Overflow is the
+viewers whom their nearest tier has not taken.
 """
 
 import math
@@ -23,7 +26,7 @@ from edge.decide.viewers.sites import Position, distance_km, zone_positions
 from edge.state.places import Place
 from edge.state.view import ClusterView, NodeView
 
-# Loads are viewers over the number from which on a zone is full.
+# Loads are viewers over the number at which a zone is full.
 FILLING_LOAD = 0.7  # above this, and above the mean load, the intake falls
 _RAMP = 0.1  # so much higher it is 0; the rest is for answers that are still cached
 _SHORTEST_TTL = 1 / 3  # of the usual one
@@ -38,7 +41,7 @@ class Zone:
     region: str
     position: Position | None
     addresses: tuple[str, ...]  # of the nodes that have its capacity
-    capacity: float  # viewers from which on it is full; 0: it takes none
+    capacity: float  # viewers at which it is full; 0: it takes none
     viewers: int  # also those of draining nodes; without capacity, all that it had at last
     expected: float  # viewers at the peak of the scheduled events that are near
     intake: float = 0.0
@@ -75,11 +78,14 @@ class Split(NamedTuple):
 def sum_zones(
     view: ClusterView, full_load: float, expected: Mapping[str, float] | None = None
 ) -> tuple[Zone, ...]:
-    """The zones that have addresses, by name. Only the fittest nodes have capacity, even if these are unreachable.
+    """Sum up the nodes of each zone that has addresses, and give each zone its intake. Sorted by name.
+
+    Only the nodes in the best state that any node of the cluster has (the lowest `fitness`) add capacity. So even if
+    all nodes are unreachable, DNS still has zones to answer with.
 
     Args:
         view: the cluster.
-        full_load: share of its capacity from which on a node gets no new viewers.
+        full_load: share of its capacity at or above which a node gets no new viewers.
         expected: by zone, the peaks of the events that are running or about to begin.
     """
     nodes = nodes_for_viewers(at_fair_share(view))
@@ -158,13 +164,13 @@ class ZoneChoice:
         """Divide the viewers of a place among the zones, of which there must be some."""
         tiers = self.tiers(place)
         home = self.zones.get(place.zone)
-        is_lost = home is not None and not home.capacity
+        is_lost = home is not None and not home.capacity  # the viewers' own zone has no node left for them
         shares = _share_lost(tiers, home.viewers) if home and is_lost else _share_new(tiers)
         zones = tuple((self.zones[name], share) for name, share in shares.items())
         # The fuller the nearest or chosen zones are, the sooner the shares may change, and the shorter is the TTL.
         load = max(candidate.load for candidate in (*tiers[0], *(zone for zone, _ in zones)))
-        calm = 0.0 if is_lost else _falling(load, BUSY_SHARE, FILLING_LOAD + _RAMP)
-        return Split(zones, _SHORTEST_TTL + calm * (1 - _SHORTEST_TTL))
+        stability = 0.0 if is_lost else _falling(load, BUSY_SHARE, FILLING_LOAD + _RAMP)
+        return Split(zones, _SHORTEST_TTL + stability * (1 - _SHORTEST_TTL))
 
 
 def _capacity(node: NodeView, full_load: float) -> float:
@@ -180,7 +186,8 @@ def _with_intakes(zones: Sequence[Zone]) -> tuple[Zone, ...]:
     capacity = sum(zone.capacity for zone in zones)
     mean_load = sum(zone.viewers for zone in zones if zone.capacity) / capacity
     filling_load = max(FILLING_LOAD, mean_load)
-    peak_load = max(1.0, sum(zone.expected for zone in zones) / capacity)  # during events
+    # The load of the whole cluster at the peak of the coming events, but at least 1. No zone is to exceed it.
+    peak_load = max(1.0, sum(zone.expected for zone in zones) / capacity)
 
     def with_intake(zone: Zone) -> Zone:
         by_load = _falling(zone.load, filling_load, min(1.0, filling_load + _RAMP))
