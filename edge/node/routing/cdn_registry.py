@@ -28,7 +28,9 @@ class CdnRegistry:
         self.events.subscribe(CDN_CHANGES, lambda _: self.cdns.refresh())
 
     def change(self, fields: dict[str, Any]) -> dict[str, Any]:
-        """Create a change from one of `add`, `drain`, `remove` and `reset`, which is a name, and from settings.
+        """Tell all nodes to add, drain, remove or reset a CDN, and return the description of that event.
+
+        `fields` has one of these four actions as a key, with the CDN's name as its value, and perhaps settings.
 
         Raises:
             ConfigError: there is no such CDN, or a setting is invalid.
@@ -56,8 +58,11 @@ class CdnRegistry:
         return self.events.create_change(CDN_CHANGES, change)
 
     def status(self) -> dict[str, Any]:
-        """All CDNs as this node sees them: those that get viewers first."""
-        changed_at = {
+        """All CDNs as this node sees them, those that get viewers first.
+
+        The field `changed_at` is not a time. It names the node that has accepted the CDN's last change.
+        """
+        changed_by = {
             change.name: change.accepted_by
             for change in self.events.orders(CDN_CHANGES)
             if change.action != "reset"
@@ -68,7 +73,7 @@ class CdnRegistry:
         listed = []
         for state in states:
             warning = self.protection().cdn_warning(state.cdn)
-            accepted_by = changed_at.get(state.cdn.name, "")
+            accepted_by = changed_by.get(state.cdn.name, "")
             listed.append(_state_json(state) | {"changed_at": accepted_by, "warning": warning})
         return {"self": self.events.node_name, "cdns": listed}
 

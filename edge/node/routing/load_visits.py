@@ -1,4 +1,8 @@
-"""Visits other nodes as viewers do, to find out whether they report their viewers (see `edge.gossip.trust`)."""
+"""Visits other nodes as viewers do, to find out whether they report their viewers (see `edge.gossip.trust`).
+
+A node that reports too few viewers would attract more and more of them. When gossip doubts a node's reports, this node
+requests a segment there as several new viewers, who must then show up in those reports.
+"""
 
 import asyncio
 import logging

@@ -1,4 +1,8 @@
-"""Publishes this node's steps of reroutes, applies those of all nodes, and tells operators."""
+"""Publishes this node's steps of reroutes, applies those of all nodes, and tells operators.
+
+A reroute moves the viewers of a place (one provider in one zone) away from a zone to which their network path is bad.
+It does so in steps. The nodes of that bad zone decide each step, and publish it as a durable event.
+"""
 
 import asyncio
 import time
@@ -35,10 +39,10 @@ class Rerouter:
         self._zone = self.config.node.zone
         self._is_enabled = self.config.quality.reroute
         self._planner = ReroutePlanner(self._zone, self.config.steering.shards, self.config.full_load)
-        self._reroutes = self.serving.reroutes
-        self._expiries = dict[ZoneIsp, float]()  # Unix seconds
+        self._reroutes = self.serving.reroutes  # by place; the same dict that requests read
+        self._expiries = dict[ZoneIsp, float]()  # place → when the event of its reroute expires; Unix seconds
         self.steps = Counter[Phase]()  # that this node has published
-        self.not_announced = 0
+        self.not_announced = 0  # steps and renewals for which no event could be created
         self.events.subscribe(REROUTES, self._apply)
 
     async def run(self) -> None:
@@ -87,6 +91,7 @@ class Rerouter:
         return is_published
 
     def _apply(self, event: Durable) -> None:
+        """Follow a reroute that any node has published. A mere renewal only moves its expiry."""
         if (reroute := REROUTES.read(event)) is None:
             return
         before = self._reroutes.get(reroute.place)
