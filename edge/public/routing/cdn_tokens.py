@@ -50,7 +50,10 @@ class CdnSigner(NamedTuple):
     kind: str
 
     def url(self, url: str, query: str, now: float, expires_max: float = math.inf) -> str:
-        """A URL with a query and a token; `now` and `expires_max` are Unix times."""
+        """The URL with `query`, and with a token for its whole folder. `now` and `expires_max` are Unix times.
+
+        The token lasts for `ttl_s`, rounded up so that it can be cached, but not beyond `expires_max`.
+        """
         expires = (int(now + self.ttl_s) // EXPIRES_STEP_S + 1) * EXPIRES_STEP_S  # rounded up to a step
         folder, _, name = url.rpartition("/")
         special = _SPECIAL_AT_AKAMAI if self.kind == "akamai" else _SPECIAL
@@ -75,7 +78,7 @@ def create_signer(cdn: Cdn) -> CdnSigner:
 def _cloudfront(cdn: Cdn) -> Sign:
     try:
         key = serialization.load_pem_private_key(_read(cdn), password=None)
-    except ValueError, TypeError, UnsupportedAlgorithm:
+    except ValueError, TypeError, UnsupportedAlgorithm:  # not PEM, encrypted, or of an unknown type
         key = None
     if not isinstance(key, rsa.RSAPrivateKey):
         hint = "create one with `openssl genrsa 2048`"

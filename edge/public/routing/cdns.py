@@ -1,4 +1,9 @@
-"""Sends viewers to other CDNs: builds their URLs, with the path that viewers use and a token that the CDN accepts."""
+"""Sends viewers to other CDNs: builds their URLs, with the path that viewers use and a token that the CDN accepts.
+
+Inside the cluster, a path may begin with the scope of its service, and may have marks: segments that name the viewer's
+node or carry their token. Other CDNs know neither, so both are removed. A shard is a group of viewers that content
+steering moves together, and a pathway is a source that steering offers to players.
+"""
 
 import math
 import re
@@ -101,6 +106,7 @@ class CdnRedirects:
         allowed_until: dict[str, float] = {}  # by name of the CDN
 
         def may_use(cdn: Cdn) -> bool:
+            # The time is kept, because the token for the chosen CDN must not be valid for longer.
             allowed_until[cdn.name] = self._allowed_until(cdn, request, path, query)
             return allowed_until[cdn.name] > self.wall()
 
@@ -113,7 +119,10 @@ class CdnRedirects:
         return CdnAnswer(cdn.name, self._url(cdn, path, query, allowed_until[cdn.name]), REASONS[need])
 
     def fallbacks(self, shard: str, path: str = "") -> tuple[Pathway, ...]:
-        """The CDNs that players of a shard may use when their nodes fail; with a raw path, those that may have it."""
+        """The CDNs that players of a shard may use when their nodes fail.
+
+        With a raw `path`, only those that serve its service, and from which it is not withheld.
+        """
         if not self.selector.states:
             return ()
         _, membership, viewers = self._current_cluster()
@@ -151,7 +160,7 @@ class CdnRedirects:
             return 0.0
         if self.protection().withholds(path, cdn) or not self.places.allows_at_cdn(request, path, cdn):
             return 0.0
-        if cdn.name not in self.signers():
+        if cdn.name not in self.signers():  # it gets no token from this node, so there is no expiry to limit
             return math.inf
         # The CDN's token will allow the whole folder, so the viewer must be allowed all of it.
         folder = path[: path.rfind("/") + 1]
@@ -170,7 +179,11 @@ class CdnRedirects:
 
 
 def _query_for(cdn: Cdn, table: ServiceTable, query: str) -> str:
-    """A query with the token as the login service has made it; without it, if the CDN gets tokens of its own."""
+    """The query to send to a CDN.
+
+    A CDN without signing of its own gets the viewer's token in the form in which the login service has issued it. For
+    any other CDN, the token fields of its services are removed.
+    """
     if cdn.signing == "none":
         return _TOKEN.sub(_original_token, query)
     for service in table.services:

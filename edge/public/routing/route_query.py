@@ -84,6 +84,10 @@ def parse_route_request(raw_query: str) -> RouteRequest:
 
 
 def _parse(raw_query: str) -> RouteRequest:
+    """Split a query into the fields that routing reads and the rest, and check the former.
+
+    The path ends up in a redirect, so it is percent-encoded again if it has characters that a URL must not have.
+    """
     fields = dict.fromkeys(_FIELDS, "")
     rest = []
     for part in raw_query.split("&"):

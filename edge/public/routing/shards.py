@@ -1,4 +1,8 @@
-"""Shards of viewers: which shard a viewer belongs to, and the order of nodes for each shard."""
+"""Shards of viewers: which shard a viewer belongs to, and the order of nodes for each shard.
+
+A shard is a group of the viewers of a zone that content steering moves together. Its order is the list of nodes that
+its players are told to use, the preferred one first.
+"""
 
 import hashlib
 import random
@@ -39,12 +43,12 @@ class Shards:
     clock: Callable[[], float] = time.monotonic  # seconds, monotonic
 
     def __post_init__(self) -> None:
-        self.changes = 0
+        self.changes = 0  # how often the nodes in an order have changed
         self.forgotten = 0  # orders removed because there were `SHARDS_MAX`
         self._orders: dict[Shard, _Order] = {}  # least recently requested first
         self._table = SteeringTable(self.view(), self.policy)
-        self._table_at = self.clock()
-        self._changed = False  # since the last `update`
+        self._table_at = self.clock()  # when `_table` was last compared with the view
+        self._changed = False  # whether `order` has found a change since the last `update`
 
     def __len__(self) -> int:
         return len(self._orders)
@@ -59,7 +63,11 @@ class Shards:
         return self._table
 
     def order(self, shard: Shard) -> SteeringAnswer | None:
-        """The current order of nodes for a shard; None if no node is alive."""
+        """The current order of nodes for a shard; None if no node is alive.
+
+        It is cached until the table changes. Beyond `SHARDS_MAX`, the order that was not requested for longest is
+        dropped.
+        """
         now = self.clock()
         table = self.table
         order = self._orders.pop(shard, None)  # and put back at the end, as the most recently requested
@@ -128,7 +136,7 @@ def shard_number(request: Request, shards: int, rng: random.Random) -> int:
 
     The viewer's address is not used, because thousands of viewers may share one.
     """
-    if request.relay:
+    if request.relay:  # the viewer's worker process has chosen the shard already
         return request.relay.shard
     if (number := _NUMBER.search(request.query)) and int(number[1]) < shards:
         return int(number[1])

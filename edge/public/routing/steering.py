@@ -6,6 +6,10 @@ GET /v1/steering/{hls|dash}/{zone}/{shard}/start   the zone address that is aske
 The manifest depends only on the path, so nginx may cache it. While viewers are rerouted from its zone, it also depends
 on their place. The fields that players add to the query (`_HLS_pathway`, `_HLS_throughput`, `_DASH_*`) only tell how
 good other CDNs are. A viewer learns its shard from the multivariant playlist or the MPD.
+
+A shard is a group of a zone's viewers that move together, and its order is their list of nodes. A pathway is a source
+in that list. A zone address is one URL for several nodes of a zone. A reroute moves the viewers of a place (one
+provider in one zone) away from a zone to which their network path is bad.
 """
 
 import random
@@ -80,13 +84,13 @@ class SteeringApi:
     ) -> None:
         self.enabled = config.enabled
         self.manifests = dict.fromkeys(FORMATS, 0)  # sent by this process
-        self.refused = dict.fromkeys(_REFUSALS, 0)
+        self.refused = dict.fromkeys(_REFUSALS, 0)  # requests, by reason
         self.shards = shards  # have the order of nodes
-        self.reports = RerouteReports()
+        self.reports = RerouteReports()  # the throughput that players report during a reroute to another CDN
         self._cdns = cdns  # which players use when the nodes fail
         self._reroutes = reroutes
         self._view = view
-        self._server = config.server
+        self._server = config.server  # the configured URL at which players get manifests; empty: at the nodes
         self._locator = locator
         self._rng = rng  # assigns shards to viewers without a session id
 
@@ -101,8 +105,8 @@ class SteeringApi:
             return self._refuse("unknown")
         self._cdns.on_steering_request(request)
         shard = manifest_id.shard
-        by_place = any(reroute.bad_zone == shard.zone for reroute in self._reroutes.values())
-        reroute = self._reroute_of(request) if by_place else None
+        varies_by_place = any(reroute.bad_zone == shard.zone for reroute in self._reroutes.values())
+        reroute = self._reroute_of(request) if varies_by_place else None
         if (steering := self._order(shard, reroute)) is None:
             return self._refuse("nobody")
         self.manifests[manifest_id.format] += 1
@@ -120,14 +124,16 @@ class SteeringApi:
         body = orjson.dumps(content)
         reason = _reason_header(manifest_id, order)
         headers = _HEADERS | {"Content-Type": FORMATS[manifest_id.format], STEERING_HEADER: reason}
-        lease = Lease(vary=Vary.PLACE if by_place else Vary.NOTHING, for_s=STORED_S)
+        lease = Lease(vary=Vary.PLACE if varies_by_place else Vary.NOTHING, for_s=STORED_S)
         # Only the normal path is stored by caches in front, so that all players share one copy.
         return Response(200, headers, body, is_personal=request.raw_path != manifest_id.path, lease=lease)
 
     def plan(self, request: Request, form: Format, later: Member | None = None) -> SteeringPlan | None:
         """The steering for a multivariant playlist or an MPD; None if it gets none.
 
-        With `later`, the viewer starts at this zone address, and then moves to that of another node.
+        `later` is a node in another zone at which the session is to continue. The viewer then plays the first seconds
+        at this node's zone address, and the next manifest moves them. The result is None if steering would not lead
+        them to the zone address of `later`.
         """
         if not (self.enabled and request.key.service.steering):
             return None
@@ -193,7 +199,10 @@ class SteeringApi:
         return replace(order, ttl_s=reroute.ttl_s(order.ttl_s), reason=reason)
 
     def _server_uri(self, manifest_id: ManifestId, steering: SteeringAnswer) -> str:
-        """Where a player gets its first manifest. Not in a `data:` URI, which Media3 and strict pages cannot load."""
+        """The URL at which a player gets its first manifest; only a path if the playlist's own server will do.
+
+        The manifest is not embedded as a `data:` URI, because Media3 and pages with a strict policy cannot load that.
+        """
         preferred = steering.pathways[0].url
         if manifest_id.format == "dash" and not manifest_id.is_start:
             server = self._server or preferred  # dash.js resolves a relative URL by that of its page
@@ -233,7 +242,10 @@ class SteeringApi:
         return (self._server or url) + manifest_id._replace(is_start=False).path
 
     def _clone_bases(self, pathways: tuple[Pathway, ...]) -> tuple[Pathway, ...]:
-        """The pathways from which players clone others: one for each port and scheme, if possible at this node."""
+        """The pathways that players copy, with another host, to reach nodes that their playlist does not list.
+
+        A clone keeps the scheme and port of its base. So there is one base for each of these, if possible at this node.
+        """
         node = self._this_node()
         own_urls = [node.member.viewer_url] if node else []
         by_base: dict[str, str] = {}

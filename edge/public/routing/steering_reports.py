@@ -51,7 +51,10 @@ class RerouteReports:
         self._reports = BoundedDict[str, tuple[NetworkPath, int, float]](_REPORTS_MAX)
 
     def add(self, request: Request, reroute: Reroute, shard_number: int) -> None:
-        """Note the report in a steering request, if the player is where its group should be."""
+        """Note the throughput in a steering request, up to `_AMPLE_KBPS`, while a reroute uses another CDN.
+
+        A report counts only if the player uses the source to which the reroute has assigned its group of viewers.
+        """
         if not any(target.cdn for target in reroute.used) or (report := parse_report(request)) is None:
             return
         target = reroute.target_of(shard_number)

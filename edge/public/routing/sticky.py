@@ -4,6 +4,9 @@ The playlist that begins a session names a node in its URIs (`edge.http.marks`).
 change, as long as that node is healthy. Otherwise, and without such a mark, it uses the first node of its shard. So the
 choice does not depend on the object or on which node is asked, and a cache in front can store it.
 If the node has got a zone address since, its viewers use that.
+
+A mark is a segment of the path that names a node. A shard is a group of a zone's viewers that share one order of nodes.
+A zone address is one URL for several nodes of a zone.
 """
 
 from dataclasses import dataclass
@@ -25,10 +28,10 @@ class StickyNodes:
     locator: Locator  # finds the zones of viewers
 
     def __post_init__(self) -> None:
-        self._healthy: dict[str, NodeView] = {}  # by name, as of the last `update`
+        self._healthy: dict[str, NodeView] = {}  # the nodes at which `find` has kept viewers, by name
 
     def find(self, request: Request) -> tuple[RouteAnswer | None, bool]:
-        """The node, if any is alive; and whether viewers at other places may have another one."""
+        """The node for a request, or None if none is alive; and whether the answer depends on the viewer's location."""
         table = self.shards.table
         name = request.marks.node if request.marks else ""
         node = table.view.node(name) if name else None
@@ -48,7 +51,10 @@ class StickyNodes:
         return RouteAnswer(first_node, url, reason), by_place
 
     def update(self) -> bool:
-        """Whether a node with assigned viewers has failed, or has changed its URL, since the last call."""
+        """Forget the nodes with viewers that have failed or changed their URL, and return whether there were any.
+
+        A cache in front must then drop the redirects that it has stored.
+        """
         if not self._healthy:
             return False
         known = self._healthy
