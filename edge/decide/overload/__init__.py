@@ -10,14 +10,19 @@ gossips that as its capacity.
 Take a node with 100 Mbit/s, whose viewers want 2,000 kbit/s, of a stream with a lowest rendition of 420 kbit/s:
 
 - 50 viewers fit at the bitrate that they want. That is its `capacity`.
-- At the lowest rendition, each needs (420 + 20) / 0.88 = 500 kbit/s with requests and TCP. So 200 fit: `capacity_max`.
+- Playlists and headers add 20 kbit/s for each viewer, and media may use only 88% of the link. So at the lowest
+  rendition, each needs (420 + 20) / 0.88 = 500 kbit/s, and 200 fit. That is its `capacity_max`.
 - Viewer 51 goes to a node with room. If all nodes are as full, they take viewers evenly.
-- With 100 viewers, bandwidth is short. The node caps bitrates at 0.88 · 1,000 = 880 kbit/s, and is at level 1.
+- With 100 viewers, bandwidth is short: each has 100 Mbit/s / 100 = 1,000 kbit/s. The node caps bitrates at 88% of that,
+  880 kbit/s.
 - Viewer 201 is refused if no other node or CDN has room.
+
+A node sums up its shortages as a level of "monsoon mode", from 0 (normal) to 4 (it gets viewers only if no other node
+can take them). A bitrate cap, as in the example, is level 1.
 
 Read the files in this order:
 
-1. `thresholds`: all values from which on a node counts as busy or full, each with its reason.
+1. `thresholds`: the values at or above which a node counts as busy or full, each with its reason.
 2. `judge`: turns processor time, lag and bandwidth into a capacity, a rate of new sessions, and a health.
 3. `bandwidth_cap` and `fair_share`: the cap of one node, and how the nodes share a crowd.
 4. `admission`: whether a node has room. `edge.decide.routing.sessions` uses it to say where a session begins.

@@ -35,10 +35,10 @@ def node_has_room(node: NodeView, pending: int, limit: float) -> bool:
 
 
 def followers_max(viewers: int, capacity: int, limit: float) -> int:
-    """How many more viewers may get the same decision as one, for a node with `viewers` of `capacity`.
+    """How many more viewers may reuse one decision to admit a viewer, at a node with `viewers` of `capacity`.
 
-    Many such decisions can hold at once, for different streams and places and in different processes. So each gets
-    only a sixteenth of the room that is left, and at most 1% of the capacity.
+    Many such decisions can hold at once, for different streams and places and in different processes. So each gets only
+    a sixteenth of the room that is left, and at most 1% of the capacity.
     """
     return max(0, int(min(capacity / 100, (limit * capacity - viewers) / 16)))
 

@@ -7,7 +7,8 @@ their share, so the factor rises by half while bandwidth is left, and falls agai
 that fails, the next one waits twice as long. A node that is merely full needs no cap while other nodes take the new
 viewers.
 
-Times are counted in dwells of `monsoon.dwell_s`.
+Waiting times are counted in dwells, multiples of the setting `monsoon.dwell_s`. The floor is the lowest cap that is
+allowed. The wanted bitrate is what a viewer would play on average without a cap, and with enough bandwidth.
 """
 
 import math
@@ -57,6 +58,7 @@ class BandwidthCap:
     def __init__(self, config: MonsoonConfig, bandwidth_kbps: int) -> None:
         self._config = config
         self._bandwidth_kbps = bandwidth_kbps
+        # Whether the operator has set the floor, by changing `ladder_kbps` or by limiting the level.
         self._has_own_floor = config.ladder_kbps != MonsoonConfig().ladder_kbps or config.level_max <= 2
         self.kbps: int | None = None  # the cap
         self.load = 0.0  # what viewers would use without a cap, over what there is
@@ -66,19 +68,18 @@ class BandwidthCap:
         self._lowest_kbps = 0.0
         self._highest_kbps = 0.0
         self._wanted_kbps = 0.0
-        # Smoothed
+        # The number of viewers and the traffic of the node, smoothed
         self._present_viewers = 0.0
         self._present_kbps = 0.0
-        self._factor = 1.0
-        self._was_raised = False  # at the last change of the factor
+        self._factor = 1.0  # the cap over each viewer's share of the bandwidth
+        self._was_raised = False  # whether the last change of the factor was a rise
         self._patience = 1  # multiplies the time before the factor rises
-        # The last times at which the estimates were updated, the factor changed, a cap was needed, viewers fitted
-        # without one, and the cap was clearly above its floor
-        self._updated_at = -math.inf
-        self._changed_at = -math.inf
-        self._needed_at = -math.inf
-        self._fitted_at = math.inf
-        self._above_floor_at = math.inf
+        # The last time at which:
+        self._updated_at = -math.inf  # the estimates were updated
+        self._changed_at = -math.inf  # the factor changed
+        self._needed_at = -math.inf  # a cap was needed
+        self._fitted_at = math.inf  # the viewers fitted without a cap
+        self._above_floor_at = math.inf  # there was no cap, or it was clearly above its floor
 
     def set_renditions(self, lowest_kbps: float, highest_kbps: float) -> None:
         """Note the bitrates between which viewers can choose, as means; 0: unknown."""
@@ -152,7 +153,7 @@ class BandwidthCap:
             self._wanted_kbps = max(latest_kbps, self._highest_kbps if self._bandwidth_kbps else 0)
         else:
             kbps = self._viewer_kbps
-            if self.kbps is None:
+            if self.kbps is None:  # under a cap, the estimate does not follow what viewers get
                 tau_s = _WANTED_RISE_S if kbps > self._wanted_kbps else self._wanted_fall_s(use)
                 self._wanted_kbps = smooth(self._wanted_kbps, kbps, elapsed_s, tau_s)
             # Only a download takes more than the highest rendition. It is forgotten as soon as it ends.
@@ -169,8 +170,9 @@ class BandwidthCap:
         return _WANTED_FALL_BUSY_S if used >= LINK_IDLE or is_rush else _WANTED_FALL_S
 
     def _update_cap(self, use: LinkUse, budget_kbps: float, now: float) -> None:
-        """Begin the cap at once if the link is far too full, and else once it has been too full for `smoothing_s`.
+        """Adjust or end the present cap, or begin one.
 
+        A cap begins at once if the link is far too full, and else once it has been too full for `smoothing_s`.
         `self.load` is the share of the link that viewers want, and `used` is the share that they get.
         """
         config = self._config
@@ -204,7 +206,11 @@ class BandwidthCap:
         return kbps if self._is_above_floor(kbps) else self._floor_kbps
 
     def _follow_or_end(self, cap_kbps: int, share_kbps: float, now: float) -> None:
-        """End a cap that is no longer needed, or limits nobody. Else change it, unless the change would be small."""
+        """End a cap that is no longer needed, or limits nobody. Else change it, unless the change would be small.
+
+        If it limits nobody, viewers get what they want. So their present bitrate becomes the estimate of the wanted
+        one.
+        """
         limits_nobody = self._factor > _FACTOR_MAX
         if limits_nobody:
             self._wanted_kbps = self._viewer_kbps

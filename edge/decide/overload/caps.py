@@ -1,6 +1,8 @@
 """The list of all bitrate caps of a node. A viewer gets the lowest one that applies to them.
 
 Requests get their cap from this list, and operators see from it who is capped and why.
+
+A place is a zone and a provider; an empty provider stands for the whole zone.
 """
 
 from collections import defaultdict
@@ -39,8 +41,8 @@ class Caps:
     zone_kbps: int | None = None  # the lowest cap for all viewers in that zone
     has_place_caps: bool = False  # whether the viewers at some place have a cap of their own
     withdrawn: frozenset[str] = frozenset()  # live media playlists that do not fit through the origin's link
-    _of_node: dict[CapReason, int | None] = field(default_factory=dict)
-    _of_places: Mapping[ZoneIsp, int | None] = field(default_factory=dict)
+    _of_node: dict[CapReason, int | None] = field(default_factory=dict)  # caps for all viewers, kbit/s
+    _of_places: Mapping[ZoneIsp, int | None] = field(default_factory=dict)  # caps because players stall
 
     def set_for_node(self, reason: CapReason, kbps: int | None) -> None:
         """Set a cap for all viewers of the node; None ends it."""
@@ -81,10 +83,12 @@ class Caps:
     def count_viewers(
         self, viewers: Mapping[ZoneIsp, float], streams: Sequence[tuple[int, float]]
     ) -> tuple[CappedViewers, ...]:
-        """The `PLACES_TOLD` caps with most viewers. Each viewer counts once, for their lowest cap.
+        """How many viewers each cap affects, for the `PLACES_TOLD` caps with most viewers.
+
+        Each viewer counts once, for their lowest cap.
 
         Args:
-            viewers: of the node.
+            viewers: the number of this node's viewers at each place.
             streams: for each one with withdrawn renditions, the highest bitrate that is left and its share of the
                 viewers. That share is taken to be equal at all places.
         """

@@ -31,7 +31,7 @@ _GROWTH_MAX = 1.15  # a steeper rise is a step, which says little about what fol
 
 
 class Offer(NamedTuple):
-    """The terms on which nodes have room for a new viewer."""
+    """The bitrate that a new viewer is offered. The lower it is, the more viewers a node has room for."""
 
     kbps: float = WANTED_KBPS  # of a node's bandwidth, for each of its viewers
     zone: str = ""  # of the viewer; empty if it has no nodes
@@ -41,11 +41,12 @@ class Offer(NamedTuple):
 
         Viewers of other zones get less. But one who `has_arrived` there is not moved again for a small gain.
         """
-        if load.capacity_max <= load.capacity:
+        if load.capacity_max <= load.capacity:  # lower bitrates would make no room at this node
             return load.capacity
         viewers = max(load.capacity, load.bandwidth_kbps / self.kbps) if self.kbps else math.inf
         viewers_max: float = min(load.capacity_max, _LADDER_MAX * load.capacity)
-        if self.zone and self.zone != zone:
+        is_from_other_zone = self.zone and self.zone != zone
+        if is_from_other_zone:
             if not has_arrived:
                 viewers *= _OVERFLOW_ROOM
             viewers_max *= _OVERFLOW_MAX
@@ -72,7 +73,10 @@ def loads_with_bandwidth(view: ClusterView) -> list[Load]:
 
 
 def fair_kbps(loads: Iterable[Load]) -> float:
-    """The fair share. A node that is full at any bitrate does not count, however much bandwidth it has left."""
+    """The fair share: the bandwidth of the nodes over their viewers and one more, divided by `_UNEVEN`.
+
+    A node that is full at any bitrate does not count, however much bandwidth it has left.
+    """
     usable = [load for load in loads if load.streams < _OVERFLOW_MAX * load.viewers_max]
     if not usable:
         return LOWEST_KBPS
@@ -98,7 +102,8 @@ class Growth:
         """The factor by which the cluster's viewers will grow in the next `_AHEAD_S`.
 
         They are expected to gain as many as in the last `_AHEAD_S`, or as scheduled events say. The factor is 1 while
-        the cluster has room for them, since a full node then sends new viewers elsewhere.
+        the cluster has room for them, since a full node then sends new viewers elsewhere. It is also 1 below
+        `_GROWTH_MIN`, and is clamped at `_GROWTH_MAX`. Each call records the present number of viewers.
         """
         viewers = sum(load.streams for load in loads)
         self._history.append((now, viewers))

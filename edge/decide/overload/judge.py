@@ -2,6 +2,9 @@
 
 It compares the work that was done with the processor time that it took, so it fits any machine. Work is counted in
 viewers: a rendition that is being filled costs as much as 4, and beginning one session each second as much as 10.
+
+Strain is how near the serving processes are to their limits. Lag is the time by which the event loop is late. A fill is
+a request for a missing object, to the origin or another node.
 """
 
 import math
@@ -26,7 +29,7 @@ _STEADY = 0.03  # share by which a steady number of viewers may change in a seco
 # Reported figures change in steps, because each change moves viewers and is sent to the whole cluster.
 _CHANGE_MIN = 0.1  # of the estimated capacity
 _LAG_STEPS_MS = (0, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000)
-REFUSING_DIGITS = 3  # of a capacity from which on viewers are refused; two would waste up to 9%
+REFUSING_DIGITS = 3  # of a capacity at which viewers are refused; two would waste up to 9%
 
 
 class Strain(NamedTuple):
@@ -66,7 +69,7 @@ class Judge:
         self._admission = config.admission
         self._viewers_max = config.node.capacity
         self._measured = MeasuredCapacity(config.admission.lag_s)
-        self._by_strain: Capacity | None = None
+        self._by_strain: Capacity | None = None  # the last result of `_measured`; None: strain sets no limit
         self.bandwidth = BandwidthCap(config.monsoon, config.admission.kbps)
         self.session_rate = SessionRate(config.admission.lag_s)
         self.capacity = Capacity(config.node.capacity, Limit.SETTING)  # at the bitrates that viewers want
@@ -97,7 +100,7 @@ class Judge:
         of_processes = self._capacity_of_processes(served.viewers, lag_s)
         self.capacity = of_processes.within_bandwidth(bandwidth.viewers)
         self.capacity_max = self.capacity
-        if bandwidth.viewers_max > bandwidth.viewers:
+        if bandwidth.viewers_max > bandwidth.viewers:  # a bitrate cap would make room for more viewers
             self.capacity_max = of_processes.within_bandwidth(bandwidth.viewers_max, REFUSING_DIGITS)
         has_two_capacities = self.capacity_max.viewers > self.capacity.viewers
         self.load = Load(
@@ -134,7 +137,7 @@ class MeasuredCapacity:
     the node only if it keeps it busy for some seconds.
 
     Args:
-        queue_max_s: the waiting time of requests from which on the node is full.
+        queue_max_s: the waiting time of requests at or above which the node is full.
     """
 
     def __init__(self, queue_max_s: float) -> None:
@@ -151,12 +154,14 @@ class MeasuredCapacity:
         work = _work(viewers, renditions)
         cost = self._measure_cost(strain.processor, viewers, work, now)
         viewers_min = max(1, viewers + FEW_VIEWERS - work)  # the work of `FEW_VIEWERS` always fits
-        counts_from = (
+        # Low processor time says little about the cost of viewers. The threshold has hysteresis.
+        processor_min = (
             thresholds.PROCESSOR_COUNTS_UNTIL if self._estimate else thresholds.PROCESSOR_COUNTS_FROM
         )
-        if cost and self._processor >= counts_from:
+        if cost and self._processor >= processor_min:
             work_max = PROCESSOR_FULL / cost
-            # Further viewers may watch the present renditions. Those who leave take their share of renditions along.
+            # With room left, `with_more` is the larger: further viewers watch renditions that are filled already.
+            # Above the limit, `with_fewer` is: viewers who leave also end their share of the renditions.
             with_more = viewers + work_max - work
             with_fewer = viewers * work_max / work
             estimate = max(viewers_min, with_more, with_fewer)
@@ -172,7 +177,7 @@ class MeasuredCapacity:
         return min(capacities, key=lambda capacity: capacity.viewers, default=None)
 
     def _measure_cost(self, processor: float, viewers: int, work: int, now: float) -> float:
-        """The processor time for the work of one viewer; 0 while that is not known."""
+        """Update the smoothed figures, and return the processor time for the work of one viewer; 0 if unknown."""
         elapsed_s = now - self._last_at
         self._processor = smooth(self._processor, processor, elapsed_s, _CAPACITY_SMOOTHING_S)
         is_steady = abs(viewers - self._last_viewers) <= _STEADY * viewers
@@ -204,7 +209,7 @@ class SessionRate:
     If the work of 800 viewers takes 45% of the time, the allowed 90% carry 1,600. The spare 800 begin 80 sessions.
 
     Args:
-        queue_max_s: the waiting time of requests from which on no session begins.
+        queue_max_s: the waiting time of requests at or above which no session begins.
     """
 
     def __init__(self, queue_max_s: float) -> None:
@@ -212,8 +217,8 @@ class SessionRate:
         self._updated_at: float | None = None
         self._processor = 0.0  # smoothed
         self._work = 0.0  # of running and beginning sessions, smoothed
-        self.per_s = math.inf
-        self.is_behind = False  # then recordings and prefetching wait
+        self.per_s = math.inf  # the result: sessions that may begin each second
+        self.is_behind = False  # whether new sessions are turned away; then recordings and prefetching wait
 
     def update(self, strain: Strain, running: int, arrivals: Arrivals, now: float) -> None:
         """Add what has happened since the last call. `running` is the work of the running sessions."""
@@ -221,12 +226,13 @@ class SessionRate:
         if before is None or now <= before:
             return
         elapsed_s = now - before
-        # What a node does anyway must not pass for the cost of its first viewers.
+        # An idle node uses processor time too. A minimum of work keeps that from making its first viewers look costly.
         work = max(FEW_VIEWERS, running) + _START_VIEWERS * arrivals.begun / elapsed_s
         self._work = smooth(self._work, work, elapsed_s, _RATE_SMOOTHING_S)
         self._processor = smooth(self._processor, strain.processor, elapsed_s, _RATE_SMOOTHING_S)
         affordable = self._work * PROCESSOR_WITH_STARTS / self._processor if self._processor else math.inf
-        # In a rush, `work` includes sessions that still wait, so too much seems affordable. One busy second ends it.
+        # In a rush, `work` includes sessions that still wait, so too much seems affordable. Therefore, while sessions
+        # are turned away, a single busy second counts without smoothing.
         processor = max(self._processor, strain.processor) if arrivals.turned_away else self._processor
         is_busy = processor >= PROCESSOR_WITH_STARTS or strain.queue_s >= self._queue_max_s
         spare = 0.0 if is_busy else affordable - running

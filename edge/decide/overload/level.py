@@ -10,6 +10,9 @@ shortage calls for, but changes are delayed:
   half of that from monsoon to recovering, and for twice that from watch to clear.
 
 An operator's override takes effect immediately. Meanwhile the state machine runs on in the background.
+
+Levels run from 0 (normal) to 4 (the node gets viewers only if no other can take them). A severity is a level on a finer
+scale, which tells clear from watch at level 0.
 """
 
 import math
@@ -86,12 +89,12 @@ class Monsoon:
         self._dwell_s = config.dwell_s
         self._level_max = config.level_max
         self._finder = ShortageFinder(config)
-        self.shortages: list[Shortage] = []
+        self.shortages: list[Shortage] = []  # as of the last `update`
         self.automatic = MonsoonState(Mode.CLEAR, 0)  # the state without an override
         self._changed_at = -math.inf  # last change of `automatic`
         self._lower_since: float | None = None  # since when a lower level has been enough
         self.state = self.automatic  # the state in effect
-        self.reason = "no fault since the start"
+        self.reason = "no fault since the start"  # for the last change of `state`
 
     def update(self, signals: Signals, now: float) -> Transition | None:
         """Process the signals measured at `now` (monotonic seconds), and return the transition that they cause."""
@@ -101,6 +104,7 @@ class Monsoon:
         override = signals.override
         if override is None or override.level is None:
             state = self.automatic
+            # If the automatic state has not changed, only the end of an override can cause a transition.
             reason = reason or f"the override ended; {required.reason}"
         else:
             state = state_for_level(override.level)
@@ -113,7 +117,10 @@ class Monsoon:
         return transition
 
     def _required_level(self) -> RequiredLevel:
-        """The highest level that a shortage calls for. The reason names all that call for one, the worst first."""
+        """The highest level that a shortage calls for, but at most `level_max`.
+
+        The reason names all shortages that call for a level, the worst first.
+        """
         levels = {shortage.cause: shortage.level for shortage in self.shortages if shortage.level is not None}
         if not levels:
             return RequiredLevel(0, self._finder.summary())
@@ -128,7 +135,7 @@ class Monsoon:
         return RequiredLevel(severity=min(level, self._level_max) + 1, reason=reason)
 
     def _advance(self, required: RequiredLevel, now: float) -> str:
-        """Update `automatic`; the reason if it changed, else an empty string."""
+        """Move `automatic` to its next state if that is due. Return the reason; empty if it has not changed."""
         severity = self.automatic.severity
         if required.severity >= severity:
             self._lower_since = None

@@ -2,6 +2,10 @@
 
 Each shortage has its own remedy, and no remedy reaches further than its shortage. Only an operator's override applies
 all remedies of a level, and only an override refuses viewers who are watching.
+
+A shortage is something that a node lacks, such as bandwidth. A remedy is what the node does about it, such as a bitrate
+cap. The level of monsoon mode sums up the shortages, from 0 (normal) to 4. An override is a level that an operator
+sets.
 """
 
 from collections.abc import Iterator, Sequence
@@ -92,12 +96,12 @@ def policy_for_level(level: int, config: MonsoonConfig) -> DegradationPolicy:
 
 
 def policy_for(shortages: Sequence[Shortage], level: int, config: MonsoonConfig) -> DegradationPolicy:
-    """The remedies for the shortages of a node that is at a level."""
+    """The remedies for a node's shortages: all of the level under an override, and else only those that they need."""
     found = {shortage.cause: shortage for shortage in shortages}
     of_level = policy_for_level(level, config)
     if Cause.OVERRIDE in found:
         return of_level
-    if not (config.enabled and config.level_max):
+    if not (config.enabled and config.level_max):  # the settings allow no automatic remedies
         return DegradationPolicy(level=level)
     return DegradationPolicy(
         level=level,
@@ -111,9 +115,9 @@ def policy_for(shortages: Sequence[Shortage], level: int, config: MonsoonConfig)
 def with_remedies(
     shortages: Sequence[Shortage], policy: DegradationPolicy, config: MonsoonConfig
 ) -> list[Shortage]:
-    """The shortages that operators see, each with its remedy in words. The others only explain the level.
+    """The shortages that operators see, each with its remedy in words. Those without a remedy are left out.
 
-    Those that call for a level are left out while the level cannot follow them: it is overridden, or limited to 0.
+    So are those that call for a level while the level cannot follow them, because it is overridden or limited to 0.
     """
     is_overridden = any(shortage.cause is Cause.OVERRIDE for shortage in shortages)
     if is_overridden or config.level_max == 0:

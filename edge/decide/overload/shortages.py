@@ -3,6 +3,9 @@
 Some shortages come ready from their own judges: an outage, a thin link, a lack of bandwidth. The others are found
 here, by the rules in `thresholds`. Their signals are smoothed, so a fault that lasts one second in three never looks
 like a permanent one. And each ends at a better value than the one at which it began.
+
+A shortage may call for a level of monsoon mode, from 0 (it is only watched) to 4. A thin link is a connection to the
+origins that is too slow for the live segments. A detour fetches them through another zone.
 """
 
 from collections.abc import Iterator, Sequence
@@ -103,8 +106,10 @@ class ShortageFinder:
         self._smoothing_s = config.smoothing_s
         self._rules = level_rules(config) if config.enabled else ()
         self._values = dict.fromkeys(_TEXTS, 0.0)  # the smoothed signals
+        # The rules that held at the last update. They end at a lower threshold than they began at.
         self._met: list[LevelRule] = []
-        self._lost_share = 0.0  # in the latest partition
+        # Share of the members that the latest partition has cut off. It is kept, as the smoothed signal outlasts it.
+        self._lost_share = 0.0
         self._updated_at: float | None = None
 
     def update(self, signals: Signals, now: float) -> list[Shortage]:

@@ -1,4 +1,4 @@
-"""All values from which on a node counts as busy or full, each with its reason.
+"""The values at or above which a node counts as busy or full, each with its reason.
 
 A load is a number of viewers over a capacity. Processor time is a share of the time, 0 to 1. Lag is the time by which
 the event loop is late. The settings `admission.lag_s` and `admission.safe_load` complete this table.
