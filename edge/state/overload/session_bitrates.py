@@ -28,7 +28,7 @@ class SessionBitrates:
         self._starts = BoundedDict[tuple[str, int, int], Start](_CLIENTS_MAX)
 
     def add(self, address: str, range_kbps: tuple[int, int], now: float) -> Start:
-        """Note a session with its lowest and its highest rendition."""
+        """Note a session with its lowest and its highest rendition, and forget those older than `_AGE_MAX_S`."""
         start = Start(now)
         self._starts.put((client_network(address), *range_kbps), start)
         while next(iter(self._starts.values())).at < now - _AGE_MAX_S:
@@ -36,7 +36,7 @@ class SessionBitrates:
         return start
 
     def mean_kbps(self) -> tuple[float, float]:
-        """Of the lowest renditions, and of the highest; 0 before the first session."""
+        """The mean bitrates of the sessions' lowest and of their highest renditions; 0 before the first session."""
         starts = self._starts.items()
         sessions = max(1, sum(start.sessions for _, start in starts))
         return (

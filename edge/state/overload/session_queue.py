@@ -29,7 +29,8 @@ class SessionQueue:
         before = self._bucket
         self._bucket = TokenBucket(per_s, max(1.0, per_s * _BURST_S), now) if per_s < math.inf else None
         if before and self._bucket:
-            # A new rate must give no new burst, so the turns that were taken stay taken, up to a full queue.
+            # A new bucket is full, which would allow a new burst. So the tokens that were spent from the old one are
+            # spent again, but no more than a burst and a full queue take at the new rate.
             taken = before.burst - before.tokens(now)
             self._bucket.spend(min(taken, self._bucket.burst + per_s * WAIT_MAX_S))
 

@@ -39,9 +39,10 @@ class HotSegments:
     def __init__(self, capacity: int = SEGMENTS_MAX, *, needs_clients: bool = False) -> None:
         self._capacity = capacity
         self._needs_clients = needs_clients
-        self._sums: dict[str, DecayingSum] = {}
-        self._floor = DecayingSum()
-        self._few_clients: dict[str, set[str]] = {}  # of the paths that need more
+        self._sums: dict[str, DecayingSum] = {}  # path → its requests
+        self._floor = DecayingSum()  # the highest sum that was removed; a new path starts with it
+        # Path → its clients so far, while they are too few for it to be reported. Its URL may hold one viewer's token.
+        self._few_clients: dict[str, set[str]] = {}
         self._candidates: dict[str, None] = {}  # the last top paths, and those requested since
 
     def add(self, path: str, now: float, count: int = 1, clients: Iterable[str] = ()) -> None:
@@ -63,7 +64,8 @@ class HotSegments:
     def top(self, now: float, since: float = -math.inf) -> TopSegments:
         """Return the paths with the highest rates, rounded to one decimal. Equal rates are in order of path.
 
-        Paths whose last request was before the time `since` are left out.
+        Paths whose last request was before the time `since`, or whose rate is below `MIN_RATE`, are left out. The next
+        call looks only at these top paths, and at those that are requested until then.
         """
         # The rates are negated, so that the highest sorts first, and equal ones sort by path.
         rates = [
@@ -118,16 +120,17 @@ class Traffic:
 
     def __init__(self, is_rewind: Callable[[str], bool] = lambda _: False) -> None:
         self.viewers = Viewers()
-        self._guests = Viewers()  # get only their playlists here, and count where they get their media
-        self._counted_by: dict[int, int] = {}  # viewers that other processes count, by their numbers
+        # Viewers who get only their playlists here. They add to the load of the node that sends their media.
+        self._guests = Viewers()
+        self._counted_by: dict[int, int] = {}  # number of another process → the viewers that it counts
         self._requests = DecayingSum()
         self._bits = DecayingSum()
         self._segments = HotSegments()
-        self._rewinds = HotSegments()
-        self._starts = HotSegments(needs_clients=True)
+        self._rewinds = HotSegments()  # earlier segments of live streams, which viewers have rewound to
+        self._starts = HotSegments(needs_clients=True)  # new sessions, by multivariant playlist or MPD
         self._is_rewind = is_rewind
-        self._known_rewinds = BoundedDict[str, bool](SEGMENTS_MAX)  # its answers since the last `demand`
-        self.sent = SentBytes()
+        self._known_rewinds = BoundedDict[str, bool](SEGMENTS_MAX)  # results of `is_rewind` since `demand`
+        self.sent = SentBytes()  # to viewers, by stream
         self.requests_total = 0
         self.bytes_total = 0
         self.tokens = TokenUse()  # of the requests that this process answers to viewers
