@@ -2,6 +2,10 @@
 
 The level is sent to the cluster with the node's load. Each transition is reported as an event of the node, in metrics,
 and on Kubernetes as an Event of the pod.
+
+Monsoon mode is the set of remedies, such as bitrate caps, with which a node keeps viewers watching when something is
+short. Its level runs from 0 (normal) to 4. An override is a level that an operator sets for some time. A thin link is a
+connection to the origins that is too slow for the live segments.
 """
 
 import asyncio
@@ -63,13 +67,13 @@ class MonsoonRunner:
     def __post_init__(self) -> None:
         self._remedies = self.cache.remedies
         self._machine = Monsoon(self.config)
-        self.outages = self.cache.remedies.outages
-        self.links = self.cache.remedies.links
+        self.outages = self.cache.remedies.outages  # finds the streams whose origins fail
+        self.links = self.cache.remedies.links  # finds thin links
         self.shortages: list[Shortage] = []  # those that operators see
-        self._overrides: dict[str, Override] = {}  # by key
+        self._overrides: dict[str, Override] = {}  # for any node or zone, by the key of their event
         self._override: Override | None = None  # the one that applies to this node
-        self._signals = Signals()
-        self._changed_at = time.time()
+        self._signals = Signals()  # the last measurements
+        self._changed_at = time.time()  # of the last transition
         self._history: deque[dict[str, Any]] = deque(maxlen=HISTORY_MAX)
         self.transitions = dict.fromkeys(Mode, 0)  # by the new mode
         self.events.subscribe(OVERRIDES, self._on_override)
@@ -161,7 +165,7 @@ class MonsoonRunner:
         self.outages.update(now)
         self.links.set_enabled(enabled=has_remedies)
         links = self._update_links(now)
-        may_cap = has_remedies and not self._override
+        may_cap = has_remedies and not self._override  # an override brings the cap of its level instead
         self.overload.update_bandwidth(view, self.scheduled_growth(), now, may_cap=may_cap)
         signals = Signals(
             quality=self.node.answered(now),
@@ -173,6 +177,7 @@ class MonsoonRunner:
             lag_s=max(self.lag.lag_s, self.cache.lag_s),
             override=self._override,
         )
+        # How many times more viewers fit at the lowest bitrate than at the one that they want.
         stretch = max(1.0, judge.capacity_max.viewers / max(1, judge.capacity.viewers))
         return signals.with_cluster(view, stretch)
 
@@ -193,7 +198,9 @@ class MonsoonRunner:
         caps.set_for_node(CapReason.OVERRIDE, policy.cap_kbps if self._override else None)
         caps.set_for_node(CapReason.BANDWIDTH, None if self._override else policy.cap_kbps)
         caps.withdrawn = frozenset(name for link in self._signals.links for name in link.withdrawn)
+        # Whether gossip also sends urgent messages over the backup network.
         self.node.backup.wide = policy.backup_channel
+        # The cache applies this second policy only to the streams whose origins fail.
         in_outage = policy_for_level(min(self._level_max(), _OUTAGE_LEVEL), self.config)
         self._remedies.set_policies(policy, in_outage)
 
@@ -212,7 +219,7 @@ class MonsoonRunner:
         self.on_event(GossipEvent("shortage", self.node.member.name, printable(text), now))
 
     def _report(self, transition: Transition) -> None:
-        """Report a change of the level."""
+        """Record a change of mode or level in the history and the metrics, and report it, also to Kubernetes."""
         mode, level = transition.after
         self._changed_at = time.time()
         self.transitions[mode] += 1

@@ -1,4 +1,8 @@
-"""Measures this node for its judge, and sends its load and its most requested segments to the cluster."""
+"""Measures this node for its judge, and sends its load and its most requested segments to the cluster.
+
+The judge (`edge.decide.overload.judge`) turns measurements into a capacity and a health. Strain is how near the
+processes that serve viewers are to their limits, mainly of processor time.
+"""
 
 import asyncio
 import os
@@ -55,7 +59,10 @@ class LoadPublisher:
         return Strain(max([usage.cores / self._cores, *usage.busy.values()]))
 
     def publish(self) -> None:
-        """Publish the current load."""
+        """Update the capacity, and send the load and the most requested segments to the cluster.
+
+        A node that is still starting, or whose nginx has trouble, reports itself as draining, and so gets no viewers.
+        """
         now = time.monotonic()
         traffic = self.overload.traffic
         load = self.overload.judge.report(
