@@ -6,6 +6,9 @@
 | that read CMSD (CTA-5006) | the cap as the key `mb`, and afterwards a value that limits nothing |
 | of live streams | paced segments (`edge.public.overload.pacing`) |
 | of a rendition that is withdrawn | 404 for its media playlist. Some never return to it, so no cap does this. |
+
+A cap applies to all viewers of the zone, or only to those of a place (one provider in one zone). A rendition is
+withdrawn while the link to the origin is too thin for it. A hint is the CMSD header that tells a player its cap.
 """
 
 import math
@@ -39,7 +42,7 @@ class CapEnforcer:
 
     def __post_init__(self) -> None:
         self._pacer = Pacer(self.ladders)
-        self._release_until = -math.inf  # monotonic
+        self._release_until = -math.inf  # until this monotonic time, responses say that the cap has ended
         self.refused = 0  # requests for media playlists
 
     def is_withheld(self, request: Request) -> bool:
@@ -78,6 +81,7 @@ class CapEnforcer:
         stored = response.stored
         cap_kbps = caps.zone_kbps
         has_caps = cap_kbps is not None or caps.has_place_caps or caps.withdrawn
+        # Nothing is to do if the response is no cached object, or if there is no cap and no end of one to announce.
         if stored is None or (not has_caps and request.received_at >= self._release_until):
             return
         # A cache in front stores the response for viewers of all providers.

@@ -1,4 +1,8 @@
-"""The bitrates of media playlists, as the multivariant playlists that viewers get give them."""
+"""The bitrates of media playlists, as the multivariant playlists that viewers get give them.
+
+A ladder is the list of variants in a multivariant playlist. A target is a raw path with its query. A variant is
+withdrawn while the link to the origin is too thin for it. Nodes then withhold it, and all higher ones, from players.
+"""
 
 from collections import OrderedDict
 from collections.abc import Collection, Container
@@ -45,7 +49,8 @@ class VariantIndex:
 
     def __init__(self) -> None:
         self.playlists = OrderedDict[str, Ladder]()  # by target
-        self._ladders = dict[str, dict[Ladder, int]]()  # by media playlist; how many playlists have each
+        # Target of a media playlist → each ladder that lists it → how many multivariant playlists have that ladder.
+        self._ladders = dict[str, dict[Ladder, int]]()
 
     def learn(self, path: str, ladder: Ladder) -> None:
         """Note the variants of a multivariant playlist. An unchanged one costs a comparison."""
@@ -67,7 +72,7 @@ class VariantIndex:
         """Whether a media playlist is a known variant whose players have a lower video rendition to go to."""
         ladders = self._ladders.get(target, ())
         return bool(ladders) and all(
-            ladder.may_withhold(target, 0)
+            ladder.may_withhold(target, 0)  # a cap of 0 allows only the lowest variants
             and all(variant.family.video for variant in ladder.variants if variant.uri == target)
             for ladder in ladders
         )
@@ -108,6 +113,7 @@ class VariantIndex:
         return known.variants[0].uri if known and known.variants else ""
 
     def _forget(self, path: str) -> None:
+        """Remove a multivariant playlist, and its ladder from the index of each media playlist that it lists."""
         ladder = self.playlists.pop(path, Ladder())
         for target in ladder.targets:
             counts = self._ladders[target]
@@ -123,7 +129,7 @@ class VariantIndex:
 
 @lru_cache(maxsize=PLAYLISTS_MAX)
 def read_ladder(path: str, body: bytes) -> Ladder:
-    """The ladder of the multivariant playlist at a target."""
+    """The ladder of the multivariant playlist at a target. Variants beyond the first `VARIANTS_MAX` are left out."""
     text = body.decode(errors="replace")
     playable = [variant for variant in parse_variants(text) if variant.playable][:VARIANTS_MAX]
     variants = tuple(variant._replace(uri=linked_target(path, variant.uri)) for variant in playable)

@@ -44,10 +44,11 @@ _BYTES_PER_KBIT = 125
 
 class _Segment(NamedTuple):
     duration_s: float
-    share: float  # of that, which it may take
+    share: float  # the share of its duration that sending it may take at most
     choices_kbps: tuple[int, ...]  # the bitrate of its rendition, then all that its players can change to
-    may_pause: bool = False
-    next_share: float = BELOW_NEXT  # while it is within the cap
+    may_pause: bool = False  # whether it gets the long pause if it is above the cap
+    # While it is within the cap, it is sent at this share of the lowest bitrate above the cap, or faster.
+    next_share: float = BELOW_NEXT
     listed_at: float = math.nan  # `_modified_at` of the first HLS playlist in which it was seen
 
 
@@ -96,7 +97,11 @@ class Pacer:
         return is_reloaded
 
     def pace(self, target: str, stored: StoredResponse, cap_kbps: int) -> Pace | None:
-        """How slowly an object is to be sent; None: as fast as possible."""
+        """How slowly to send a segment, so that its player measures a throughput that fits the cap.
+
+        None means as fast as possible: the object is no known live segment, was listed late, is small, or its players
+        have no rendition above the cap.
+        """
         segment = self._segments.get(target) or self._by_template(target)
         if segment is None:
             return None
@@ -127,7 +132,7 @@ class Pacer:
             if listed.duration_s and not (listed.byte_range or listed.parts):
                 segment_target = linked_target(target, listed.uri)
                 known = self._segments.get(segment_target)
-                listed_at = known.listed_at if known else modified_at
+                listed_at = known.listed_at if known else modified_at  # the first listing counts
                 may_pause = number % _LONG_PAUSE_EVERY == 0
                 segment = _Segment(
                     listed.duration_s, HLS_SHARE, choices_kbps, may_pause, _UP_TO_NEXT, listed_at
