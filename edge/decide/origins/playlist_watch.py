@@ -157,9 +157,13 @@ class PlaylistWatch:
         return origin in self._confirmed
 
     def on_own_request(self, origin: str, found: Timeline | StreamFault | None) -> None:
-        """Confirm or refute the trouble at an origin, by what a new viewer gets there. None: it was refused."""
+        """Confirm or refute the trouble at an origin, by the answer to this node's own request for the playlist.
+
+        That request has no viewer's session, so `found` is what a new viewer would get: a playlist, a fault, or None
+        if the origin refuses such requests.
+        """
         trouble = self._latest(origin).trouble
-        seen = self._latest(origin).timeline
+        troubled = self._latest(origin).timeline  # the playlist as it was when the trouble was noticed
         if not trouble:
             return
         if found is None:
@@ -168,13 +172,13 @@ class PlaylistWatch:
             is_confirmed = self.served.timeline is not None and trouble is not StreamFault.GONE
         elif isinstance(found, StreamFault) or not found.is_live or found.is_blank:
             is_confirmed = True  # a new viewer gets nothing to play either
-        elif seen and seen.lacks_segments:
+        elif troubled and troubled.lacks_segments:
             is_confirmed = True  # own requests for its segments have shown that
-        elif trouble is StreamFault.RESTARTED:  # a new viewer must get the same new numbers
-            is_confirmed = continues(found, self._sightings[origin].latest or _UNKNOWN, 0.0)
-        elif seen and trouble is StreamFault.FROZEN:  # a new viewer's playlist must end at the same segment
-            has_same_end = found.names[-1:] == seen.names[-1:]
-            is_confirmed = has_same_end and (bool(found.names) or not has_advanced(found, seen))
+        elif trouble is StreamFault.RESTARTED:  # a new viewer must get the same new sequence numbers
+            after_restart = self._sightings[origin].latest or _UNKNOWN
+            is_confirmed = continues(found, after_restart, stalled_s=0.0)
+        elif troubled and trouble is StreamFault.FROZEN:
+            is_confirmed = _ends_at_same_segment(found, troubled)
         else:
             is_confirmed = False
         self._confirmed[origin] = is_confirmed
@@ -555,3 +559,10 @@ class PlaylistWatch:
 def _wanted(origins: Sequence[str], move: Move | None) -> str:
     """Where the cluster wants a stream: at the origin of its move, or else at the usual one."""
     return move.to if move and move.to in origins else origins[0]
+
+
+def _ends_at_same_segment(new: Timeline, old: Timeline) -> bool:
+    """By the name of the last segment. If neither playlist names its segments, by their positions."""
+    if new.names or old.names:
+        return new.names[-1:] == old.names[-1:]
+    return not has_advanced(new, old)

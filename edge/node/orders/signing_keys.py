@@ -41,7 +41,7 @@ CHECK_EVERY_S = 1.0
 KEYS_QUESTION = "signing-keys"  # members answer with `NodeKeys`
 _ACKS_S = 2.0  # a removal does not wait longer for a member that is cut off
 _ACKS_POLL_S = 0.05
-_REFERENCES_MAX = 65_536
+_SECRETS_MAX = 65_536
 
 
 class HeldKey(Struct, frozen=True, order=True):
@@ -77,7 +77,7 @@ class SigningKeys:
     def __post_init__(self) -> None:
         self._started_at = time.monotonic()
         # Secret id → fingerprint of the key that it is derived from. It keeps secrets that are no longer in use.
-        self._fingerprints = BoundedDict[str, str](_REFERENCES_MAX)
+        self._fingerprints = BoundedDict[str, str](_SECRETS_MAX)
         # The guard's dict of secrets that was last copied into `_fingerprints`. The guard creates a new dict when keys
         # change, so `is` tells whether there is anything new to copy.
         self._noted_secrets: Mapping[str, object] | None = None

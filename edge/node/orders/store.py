@@ -77,32 +77,41 @@ class OrderStore:
     on_event: Callable[[GossipEvent], None]  # called when the file fails or recovers
 
     def __post_init__(self) -> None:
-        self._changed_ids: dict[str, None] = {}  # ids whose revocation has changed since the last write
-        self._written_ids = 0  # revocations in the file, including outdated ones
-        self._cluster = self.config.node.cluster
-        self._caches = [str(Path(folder).absolute()) for folder in self.config.cache_folders]
+        # The file, and the thread that reads and writes it
         self._file = StateFile(Path(self.config.state_folder)) if self.config.state_folder else None
         self._thread = Workers("edge-state", 1, _JOBS_MAX)
-        # A confirmed purge is stored as applied only after this time, when a crash can no longer undo it.
-        self._settle_s = NGINX_SETTLE_S if self.config.cache.backend == "nginx" else 0.0
-        self._unsettled: deque[tuple[float, int]] = deque()  # time of confirmation and serial
-        self._applied = 0  # serial of the last purge that has settled
+        self.problem = "" if self._file else NO_FOLDER  # why orders are not stored
+        self.errors = 0
+
+        # What the file says about this node, besides its orders
+        self._cluster = self.config.node.cluster
+        self._caches = [str(Path(folder).absolute()) for folder in self.config.cache_folders]
         self._peers: list[Address] = []  # some other members, which the next start waits for
-        self.contact_s = 0  # the last hour in which this node was in its cluster with others; Unix time
+        self.contact_s = 0  # Unix time of the last hour in which this node was in its cluster with others
         self.has_joined = False  # set from outside; `contact_s` advances only after that
         # The file's clock minus the monotonic one. The file's clock runs only while a node uses the file.
         self._file_clock_offset_s = -time.monotonic()
-        self._events: dict[tuple[EventKind, str], Durable] = {}  # in the file
-        self._written = _Version(None, 0)  # the orders that the file has
-        # `_applied`, `_peers` and `contact_s` as the file has them.
-        self._written_summary: tuple[int, list[Address], int] | None = None
+
+        # A confirmed purge is stored as applied only after `_settle_s`, when a crash can no longer undo it.
+        self._settle_s = NGINX_SETTLE_S if self.config.cache.backend == "nginx" else 0.0
+        self._unsettled: deque[tuple[float, int]] = deque()  # time of confirmation and serial
+        self._applied = 0  # serial of the last purge that has settled
+
+        # What is in the file, so that a write needs only the changes
+        self._written = _Version(None, 0)
+        self._events: dict[tuple[EventKind, str], Durable] = {}
+        self._written_id_count = 0  # of revocations, including outdated ones
+        self._written_summary: tuple[int, list[Address], int] | None = (
+            None  # `_applied`, `_peers`, `contact_s`
+        )
         self._replaces_all = True  # the file's contents are not known, so the next write replaces them
-        self._callbacks: list[Callback] = []  # wait for the next write
+
+        # What waits for the next write
+        self._changed_ids: dict[str, None] = {}  # of the tokens and subscribers whose revocation has changed
+        self._callbacks: list[Callback] = []
         self._changed = asyncio.Event()  # wakes `run`
-        self.problem = "" if self._file else NO_FOLDER  # why orders are not stored
-        self.errors = 0
         if self._file:
-            self.revocations.subscribe(self._changed_ids.setdefault)
+            self.revocations.subscribe(lambda changed_id: self._changed_ids.update({changed_id: None}))
 
     @property
     def is_configured(self) -> bool:
@@ -203,7 +212,7 @@ class OrderStore:
         self._written = _Version(None, contents.last)
         self._replaces_all = bool(self.problem)
         for row in contents.revocations:
-            self._written_ids += len(row)
+            self._written_id_count += len(row)
             for ident, order in row.items():
                 self.revocations.merge(ident, order)
         self._changed_ids.clear()
@@ -287,13 +296,13 @@ class OrderStore:
         rows = [(entry.record, entry.ordered_at + offset_s) for entry in entries]
         # Changed revocations are appended, so outdated ones pile up in the file until all are written anew.
         table = self.revocations.entries
-        replaces_ids = replaces_all or self._written_ids > 2 * len(table) + _OUTDATED_MIN
+        replaces_ids = replaces_all or self._written_id_count > 2 * len(table) + _OUTDATED_MIN
         if replaces_ids:
             changed = dict(table)
-            self._written_ids = len(changed)
+            self._written_id_count = len(changed)
         else:
             changed = {ident: table[ident] for ident in self._changed_ids if ident in table}
-            self._written_ids += len(changed)
+            self._written_id_count += len(changed)
         self._changed_ids.clear()
         contents = Contents(summary, added, rows, streams.serial, [changed] if changed else [])
         return Changes(contents, removed, streams.oldest, replaces_all, replaces_ids)

@@ -90,9 +90,17 @@ class StreamMonitor:
             else:
                 continue
             found.append(
-                {"stream": stream, "service": service, "playlist": playlist, "origin": origin}
-                | {"reason": reason.value, "since": round(since, 1), "stuck": stream in stuck}
-                | {"moved_to": move.to if move else "", "aligned": move.aligned if move else True}
+                {
+                    "stream": stream,
+                    "service": service,
+                    "playlist": playlist,  # at which the fault was noticed
+                    "origin": origin,  # that has the fault: where the stream is stuck, or which it has left
+                    "reason": reason.value,
+                    "since": round(since, 1),  # when the playlist last advanced there, Unix time
+                    "stuck": stream in stuck,
+                    "moved_to": move.to if move else "",
+                    "aligned": move.aligned if move else True,  # whether players could go on after the move
+                }
             )
             if len(found) == REPORTED_MAX:
                 break

@@ -292,7 +292,11 @@ class Routes:
         return response
 
     def lease_for(self, name: str, *, node_url: str = "") -> Lease | None:
-        """For how many more viewers the choice of a node holds. They are counted as being on their way there."""
+        """A lease, with which a worker process may give the same node to some more viewers without asking again.
+
+        The worker reports these followers later, and they then count as being on their way to the node. None if each
+        viewer needs their own decision: another CDN gets a share of them, or the node's load is not known.
+        """
         if self.shares_viewers:
             return None
         table = self.router.table(time.monotonic())

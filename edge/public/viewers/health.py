@@ -179,19 +179,23 @@ class HealthMeter:
             yield NetworkPath(self._sessions[viewer].place, ""), sample
 
     def _begin(self, viewer: str, request: Finished, now: float) -> SessionHealth | None:
-        """Follow a session. If there are too many, follow only half of all, which may leave this one out (None)."""
-        if not self.viewers.is_active(viewer, now):
+        """Begin to follow a session; None if it is left out of the sample."""
+        if not self.viewers.is_active(viewer, now):  # it does not count here, as when its request was refused
             return None
         place = self.locator.place_of_address(request.address)
         self._sessions[viewer] = SessionHealth((place.zone, place.isp))
         if place.zone and viewer not in self._goodputs:
             self._goodputs[viewer] = Goodput(client_network(request.address), now)
         if len(self._sessions) > SESSIONS_MAX:
-            self._mask = 2 * self._mask + 1
-            self._sessions = {
-                name: session for name, session in self._sessions.items() if not hash(name) & self._mask
-            }
+            self._halve_sample()
         return self._sessions.get(viewer)
+
+    def _halve_sample(self) -> None:
+        """Follow only half as many sessions, by one more bit in the mask for their hashes."""
+        self._mask = 2 * self._mask + 1
+        self._sessions = {
+            name: session for name, session in self._sessions.items() if not hash(name) & self._mask
+        }
 
     def _segment(self, target: str, sent_at: float | None = None) -> Segment | None:
         """What live playlists say of a segment; None if it is not live. With `sent_at`, its number is noted."""

@@ -99,9 +99,10 @@ class PurgeStreams:
 
     def add(self, record: PurgeRecord, ordered_at: float) -> Entry:
         """Add the next record of a stream, or a gap, which is a record that stands for missed ones."""
-        if record.stream:  # 0: a gap in unknown streams, which moves no head
+        # Nodes forget the oldest streams beyond `STREAMS_MAX`. A gap in those has the stream 0, and moves no head.
+        if record.stream:
             self._set_head(Head(record.stream, record.number, record.rank))
-        if record.is_gap:
+        if record.is_gap:  # like trimmed records, missed ones can no longer be listed
             self.trimmed_at = max(self.trimmed_at, ordered_at)
         self.serial += 1
         entry = Entry(self.serial, record, ordered_at, self.digest)
