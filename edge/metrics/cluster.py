@@ -20,7 +20,7 @@ _DOUBTED_BELOW = 50  # of a reputation between 0 and 100
 def cluster_metrics(node: GossipNode, cluster: str) -> Iterator[Metric]:
     """This node's identity, its view of the members, and the partition."""
     view = node.view()
-    own = view.node(view.self_name)
+    own = view.me
     place = (own.member.region, own.member.zone, own.member.isp) if own else ("", "", "")
     yield gauge(
         "edge_node_info",
@@ -46,8 +46,7 @@ def cluster_metrics(node: GossipNode, cluster: str) -> Iterator[Metric]:
 
 
 def _viewers(view: ClusterView) -> int:
-    own = view.node(view.self_name)
-    return own.load.value.streams if own and own.load else 0
+    return me.viewers if (me := view.me) else 0
 
 
 def partition_metrics(partition: Partition | None) -> Iterator[Metric]:

@@ -62,7 +62,7 @@ def neighbour_url(view: ClusterView) -> str:
 
     It is a near one, and the same as long as that takes viewers. A node with the same zone address needs no redirect.
     """
-    me = view.node(view.self_name)
+    me = view.me
     if me is None:
         return ""
     others = rank_nodes(

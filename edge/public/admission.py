@@ -183,7 +183,7 @@ class Sessions:
     def _is_guest(self, request: Request) -> bool:
         """Whether the viewer lives in another zone, and that has nodes."""
         table = self.routes.router.table(time.monotonic())
-        me = table.view.node(table.view.self_name)
+        me = table.view.me
         zone = self.routes.locator.place(request, place_in_query(request.query)).zone
         return me is not None and zone != me.member.zone and table.has_nodes(zone)
 

@@ -113,7 +113,7 @@ class Gate:
             view = self.view()
             if request.shard is not None or not (request.marks and request.marks.node == view.self_name):
                 return _without_object(request, Question.MEDIA_NODE)
-            if snapshot.is_draining or not ((node := view.node(view.self_name)) and keeps_viewers(node)):
+            if snapshot.is_draining or not ((node := view.me) and keeps_viewers(node)):
                 questions += (Question.MEDIA_NODE,)
         elif snapshot.is_draining and not request.is_routed:
             questions += (Question.DRAIN,)

@@ -9,9 +9,8 @@ from dataclasses import dataclass, field, replace
 from edge.model import Load, Member, Quality, RegionSum, Status, TopSegments
 from edge.state.reports import Report
 
-VIEW_AGE_S = (
-    0.05  # thousands of load reports arrive each second; a new view for each would cost more than all answers
-)
+# Thousands of load reports arrive each second, and a new view for each would cost more than all answers.
+VIEW_AGE_S = 0.05
 _NODES_FAST = 500  # up to so many, building a view and what is derived from it takes a few milliseconds
 _FAILING_HEALTH = 50  # of a node whose fills fail (`edge.decide.overload.judge`)
 _OTHERS_LOAD_MAX = 0.9  # viewers over capacity
@@ -48,6 +47,11 @@ class NodeView:
     def alive(self) -> bool:
         """Whether it is alive: neither suspect nor unreachable nor left."""
         return self.member.status is Status.ALIVE
+
+    @property
+    def viewers(self) -> int:
+        """How many it serves; 0 if the load is unknown."""
+        return self.load.value.streams if self.load else 0
 
     @property
     def ratio(self) -> float:
@@ -110,9 +114,8 @@ class ClusterView:
     self_name: str
     nodes: tuple[NodeView, ...]
     partition: Partition | None = None  # the current partition, if there is one
-    regions: Mapping[str, RegionSum] = field(
-        default_factory=dict
-    )  # in large clusters: the sums of each region
+    # In large clusters: the sums of each region.
+    regions: Mapping[str, RegionSum] = field(default_factory=dict)
 
     @property
     def max_age_s(self) -> float:
@@ -124,6 +127,16 @@ class ClusterView:
         """All nodes that are alive."""
         return tuple(node for node in self.nodes if node.alive)
 
+    @property
+    def me(self) -> NodeView | None:
+        """The node whose view this is."""
+        return self.node(self.self_name)
+
+    @property
+    def own_zone(self) -> str:
+        """The zone of that node; empty if it has none."""
+        return me.member.zone if (me := self.me) else ""
+
     def node(self, name: str) -> NodeView | None:
         """Return the node with that name."""
         return next((node for node in self.nodes if node.name == name), None)
@@ -132,7 +145,7 @@ class ClusterView:
         """Return the most requested paths: path, requests per second, and number of nodes and other regions with it."""
         rates: dict[str, list[float]] = {}
         known = [node.top.value for node in self.alive if node.top]
-        own_region = next((node.member.region for node in self.nodes if node.name == self.self_name), "")
+        own_region = me.member.region if (me := self.me) else ""
         others = [sums.top for region, sums in self.regions.items() if region != own_region]
         for segments in (*known, *others):
             for segment in segments:

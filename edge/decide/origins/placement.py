@@ -67,8 +67,8 @@ def fill_sources(
     The request has passed the nodes in `hops`, so they are not asked. `shield_zone`, if set, fetches for all zones.
     This is a generator because most fills need one source only, and ranking all nodes is expensive.
     """
-    me = view.node(view.self_name)
-    zone = me.member.zone if me else ""
+    me = view.me
+    zone = view.own_zone
     # A request that has come from another zone goes to no further node, which rules out loops.
     if me is None or (hops and not _all_in_zone(zone, hops, view)):
         yield ORIGIN

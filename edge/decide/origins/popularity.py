@@ -90,7 +90,7 @@ def _rows(
 
     An outdated report counts with the share exp(-outdated_s / `FADE_S`): 37% after 15 s.
     """
-    me = view.node(view.self_name)
+    me = view.me
     weights: dict[tuple[str, str, str], float] = {}  # `_weight` by audience, which many nodes share
     for node in view.nodes:
         member = node.member

@@ -76,7 +76,7 @@ class ReadyStreams:
 
     def update(self, streams: Sequence[Trend], view: ClusterView, now: float) -> list[str]:
         """Which of the `streams`, in which sessions begin, to keep ready now. The most popular come first."""
-        me = view.node(view.self_name)
+        me = view.me
         streams = [trend for trend in streams if trend.score >= self._score_min]
         self._rises = {trend.path: self._rises.get(trend.path, _Rise(now)) for trend in streams}
         for trend in streams:
@@ -91,7 +91,7 @@ class ReadyStreams:
 
 def may_prefetch(view: ClusterView, policy: DegradationPolicy) -> bool:
     """Whether this node fetches anything that no operator has announced."""
-    me = view.node(view.self_name)
+    me = view.me
     return me is not None and me.takes_viewers and not policy.cached_only
 
 

@@ -31,7 +31,7 @@ def node_has_room(node: NodeView, pending: int, limit: float) -> bool:
     if node.load is None:
         return True  # it has not reported its load yet
     load = node.load.value
-    return has_room(load.streams + pending, load.capacity, _at_level(limit, load.level))
+    return has_room(node.viewers + pending, load.capacity, _at_level(limit, load.level))
 
 
 def followers_max(viewers: int, capacity: int, limit: float) -> int:

@@ -81,7 +81,7 @@ class Signals:
             # Members are lost one after another. Until that ends, the larger side could take itself for the minority.
             side = Side.MINORITY if partition.settled and not partition.majority else Side.MAJORITY
             lost_share = len(partition.lost) / max(1, len(partition.lost) + len(partition.island))
-        me = view.node(view.self_name)
+        me = view.me
         node_load = _load_of([me]) / stretch if me else 0.0
         zone_load = _load_of([node for node in view.alive if me and node.member.zone == me.member.zone])
         return replace(self, side=side, lost_share=lost_share, node_load=node_load, zone_load=zone_load)

@@ -97,7 +97,7 @@ class Candidates:
             self.loads[index] = 0.0
             self._capacity[zone] += 1
             return
-        viewers = load.streams
+        viewers = node.viewers
         capacity = load.capacity
         self.loads[index] = viewers / capacity
         self._load_per_viewer[index] = 1 / capacity
@@ -117,7 +117,7 @@ class Candidates:
             node = self.nodes[index]
             if node is not None and node.load and node.load.value.capacity:
                 self._viewers[self.layout.zone_of[index]] += count - self._pending.get(index, 0)
-                self.loads[index] = (node.load.value.streams + count) / node.load.value.capacity
+                self.loads[index] = (node.viewers + count) / node.load.value.capacity
         self._pending = {index: count for index, count in counts.items() if count}
 
     def add(self, node: int) -> None:

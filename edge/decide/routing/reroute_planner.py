@@ -362,14 +362,14 @@ def zone_loads(view: ClusterView, full_load: float) -> dict[str, ZoneLoad]:
     for node in view.nodes:
         if node.load and _serves_normally(node):
             zone = loads.setdefault(node.member.zone, ZoneLoad())
-            zone.viewers += node.load.value.streams
+            zone.viewers += node.viewers
             zone.capacity += full_load * node.load.value.capacity
     return loads
 
 
 def other_zones(view: ClusterView) -> list[str]:
     """The zones to which viewers have another path than to this node's, and whose reports it gets; nearest first."""
-    if (me := view.node(view.self_name)) is None:
+    if (me := view.me) is None:
         return []
     own = me.member
     distances = zone_distances(view).get(own.zone, {})

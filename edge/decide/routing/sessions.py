@@ -162,7 +162,7 @@ def room_for_start(
     That saves the four round trips of a redirect. Content steering then moves the player. A viewer `is_guest` if they
     live in another zone; otherwise they are this zone's overflow.
     """
-    me = view.node(view.self_name)
+    me = view.me
     other = view.node(chosen)
     if not (me and me.load and other):
         return None
@@ -212,8 +212,7 @@ def _without_redirect(
     session: Session, node: ThisNode, table: RoutingTable, search: RoomSearch
 ) -> Here | AtZone | None:
     """This node if it has room, or else one with room behind the same proxy."""
-    me = table.view.node(table.view.self_name)
-    capacity = search.offer.capacity(node.load, me.member.zone if me else "", has_arrived=True)
+    capacity = search.offer.capacity(node.load, table.view.own_zone, has_arrived=True)
     if here := _here_if_room(node.viewers, capacity, search.limit):
         return here
     if not session.is_proxied:

@@ -164,7 +164,7 @@ class SteeringTable:
         self._policy = policy
         # If bandwidth is short, a node's capacity is the viewers who fit at the bitrate that the cluster can give all.
         view = at_fair_share(view)
-        self._me = view.node(view.self_name)
+        self._me = view.me
         self._draining: list[NodeView] = []  # alive, but not to be used if there is any other node
         self._regions: dict[str, str] = {}  # zone → region, also for zones without a live node
         by_zone: dict[str, list[NodeView]] = {}

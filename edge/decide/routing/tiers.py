@@ -241,8 +241,7 @@ def zone_regions(view: ClusterView) -> dict[str, str]:
 
 def zone_distances(view: ClusterView) -> dict[str, dict[str, int]]:
     """Distances from this node's zone: the logarithm of the shortest round-trip time in milliseconds, rounded up."""
-    me = view.node(view.self_name)
-    zone = me.member.zone if me else ""
+    zone = view.own_zone
     distances: dict[str, int] = {}
     for node in view.nodes if zone else ():
         if node.link and node.member.zone != zone:

@@ -24,7 +24,7 @@ _NOT_IN_NAMES = re.compile(r"[^A-Za-z0-9._-]+")
 
 def sharing_address(view: ClusterView) -> list[NodeView]:
     """The other live nodes that have this node's zone address."""
-    me = view.node(view.self_name)
+    me = view.me
     url = me.member.zone_url if me else ""
     return [node for node in view.alive if node is not me and node.member.zone_url == url] if url else []
 
@@ -67,7 +67,7 @@ def proxy_weight(view: ClusterView) -> int:
 
     It is 100 if there is no healthy node to compare with, and changes in steps of `_WEIGHT_STEP`.
     """
-    me = view.node(view.self_name)
+    me = view.me
     others = [node.load.value for node in sharing_address(view) if node.load and fitness(node) == 0]
     if me is None or me.load is None or not others:
         return 100

@@ -106,7 +106,7 @@ def sum_zones(
             position=positions.get(name),
             addresses=zone_addresses(fittest),
             capacity=sum(_capacity(node, full_load) for node in fittest),
-            viewers=sum(node.load.value.streams for node in counted if node.load),
+            viewers=sum(node.viewers for node in counted),
             expected=expected.get(name, 0.0) if expected else 0.0,
         )
         zones.append(zone)

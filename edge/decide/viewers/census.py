@@ -72,17 +72,17 @@ def interval_s(view: ClusterView) -> float:
 
 def counted_nodes(view: ClusterView) -> list[NodeView]:
     """The nodes to ask for their counts; none in an idle cluster. The first, the oldest that serves, collects them."""
-    if not any(_watching(node) or _refused(node) for node in view.alive):
+    if not any(node.viewers or _refused(node) for node in view.alive):
         return []
     nodes = [
-        node for node in view.alive if node.load and not node.quarantined and (node.serves or _watching(node))
+        node for node in view.alive if node.load and not node.quarantined and (node.serves or node.viewers)
     ]
     return sorted(nodes, key=lambda node: (not node.serves, node.member.incarnation, node.name))
 
 
 def select(nodes: Sequence[NodeView], secret: int) -> Selection:
     """The selection with which these nodes list about `LISTED` clients: of 5,120, the lowest tenth of all hashes."""
-    watching = sum(map(_watching, nodes))
+    watching = sum(node.viewers for node in nodes)
     refused = sum(sum(_refused(node).values()) for node in nodes)
     return Selection(secret, *(HASHES * LISTED // max(LISTED, count) for count in (watching, refused)))
 
@@ -100,7 +100,7 @@ def add_up(view: ClusterView, parts: Mapping[str, Part]) -> Census:
     The `STREAMS_NAMED` largest streams keep their names. All others are added up as `OTHER`.
     """
     known = [
-        (node.member.zone, parts.get(node.name) or Part({OTHER: _watching(node)}, {}, dict(_refused(node))))
+        (node.member.zone, parts.get(node.name) or Part({OTHER: node.viewers}, {}, dict(_refused(node))))
         for node in view.nodes
         if node.name in parts or node.alive
     ]
@@ -213,10 +213,6 @@ def _sum(amounts: Iterable[tuple[str, float]]) -> Amounts:
 def _process(node: NodeView) -> str:
     """A name that changes when a node restarts, and so forgets its viewers."""
     return f"{node.name} {generation_of(node.member.incarnation)}"
-
-
-def _watching(node: NodeView) -> int:
-    return node.load.value.streams if node.load else 0
 
 
 def _refused(node: NodeView) -> Mapping[str, int]:

@@ -130,21 +130,20 @@ def cluster_health(
 
     The nodes in `cut_off` are beyond a partition, so it is unknown whether their viewers are in trouble.
     """
-    me = view.node(view.self_name)
+    me = view.me
     sums = ClusterHealth()
     for node in view.nodes:
         lost = unreachable.get(node.name, 0)
-        viewers = node.load.value.streams if node.load else 0
         if node.name in cut_off and not node.alive:
             sums.other_side.nodes[node.member.zone] += 1
-            sums.other_side.viewers += max(lost, viewers)
+            sums.other_side.viewers += max(lost, node.viewers)
             sums.other_side.missing += lost
         elif lost and not node.alive:
             sums.add((node.member.zone, ""), lost, {UNREACHABLE: lost})
         is_in_other_region = view.regions and me and node.member.region != me.member.region
         if not node.alive or is_in_other_region:
             continue
-        sums.watching += viewers
+        sums.watching += node.viewers
         health = node.quality.health if node.quality and now - node.quality.at < FRESH_S else NO_HEALTH
         for place in health.places:
             sums.add((place.zone, place.isp), place.viewers, place.troubled)

@@ -161,10 +161,9 @@ def cluster_paths(view: ClusterView, now: float) -> dict[NetworkPath, PathStats]
         if node.member.status > Status.SUSPECT or node.quarantined:
             continue
         zone = node.member.zone
-        streams = node.load.value.streams if node.load else 0
-        viewers[zone] += streams
+        viewers[zone] += node.viewers
         if node.quality and now - node.quality.at < _FRESH_S:
-            reported[zone] += streams
+            reported[zone] += node.viewers
             parts += (_read(report, zone) for report in node.quality.health.paths)
     sums = sum_paths(parts)
     for (_, source), stats in sums.items():

@@ -98,7 +98,7 @@ class VanishedViewers:
         silent = [node.name for node in members if not node.alive]
         self._silent_since = {name: self._silent_since.get(name, now) for name in silent}
         last = self._history[-1].by_node if self._history else {}
-        by_node = {node.name: node.load.value.streams if node.load else 0 for node in members}
+        by_node = {node.name: node.viewers for node in members}
         for name, since in self._silent_since.items():
             by_node[name] = last.get(name, 0) if now < since + _SILENT_S else 0
         return _Counts(now, by_node)

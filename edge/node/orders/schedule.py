@@ -188,13 +188,13 @@ class Schedule:
         """The viewers that running events expect to gain each second; 0 once the cluster has their peaks."""
         if not (running := self.near(0)):
             return 0.0
-        viewers = sum(node.load.value.streams for node in self._view().alive if node.load)
+        viewers = sum(node.viewers for node in self._view().alive)
         is_below_peak = viewers < sum(event.peak for event in running)
         return sum(event.growth_per_minute for event in running) / 60 if is_below_peak else 0.0
 
     def paths(self) -> set[str]:
         """All paths that this node may have to fetch."""
-        zones = ("", self._zone())
+        zones = ("", self._view().own_zone)
         events = (entry.event for entry in self._entries.values() if entry.event.only_zone in zones)
         return {path for event in events for path in event.paths}
 
@@ -208,7 +208,7 @@ class Schedule:
             if event.phase(wall_ms, 0) is EventPhase.OVER or due_round <= entry.prefetch_round:
                 continue
             entry.prefetch_round = due_round
-            if not event_capacity.expects_viewers(event, self.capacity(), self._zone()):
+            if not event_capacity.expects_viewers(event, self.capacity(), self._view().own_zone):
                 continue
             paths |= dict.fromkeys(event.paths)
             if event.is_announcement:
@@ -234,7 +234,11 @@ class Schedule:
         wall_ms = self.wall_ms()
         lead_s = self.config.prewarm_lead_s
         upcoming = [event for event in self.events if event.phase(wall_ms, lead_s) is EventPhase.PREPARING]
-        return event_capacity.budget_factor(upcoming, self.capacity(), self._zone()) if upcoming else 1.0
+        return (
+            event_capacity.budget_factor(upcoming, self.capacity(), self._view().own_zone)
+            if upcoming
+            else 1.0
+        )
 
     async def run(self) -> None:
         """Call `update` in time for each phase of each event, until cancelled."""
@@ -314,11 +318,6 @@ class Schedule:
 
     def _report(self, text: str) -> None:
         self._on_event(GossipEvent("schedule", self._view().self_name, text, time.monotonic()))
-
-    def _zone(self) -> str:
-        view = self._view()
-        node = view.node(view.self_name)
-        return node.member.zone if node else ""
 
 
 def _by_time(event: ScheduledEvent) -> tuple[int, str]:

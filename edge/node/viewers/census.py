@@ -90,7 +90,7 @@ class CensusTaker:
         """The viewers of the cluster."""
         if self.replaces_gossip:
             return self.cluster.watching
-        return sum(node.load.value.streams for node in self.gossip.view().alive if node.load)
+        return sum(node.viewers for node in self.gossip.view().alive)
 
     async def run(self) -> None:
         """Take a census in each interval until cancelled."""

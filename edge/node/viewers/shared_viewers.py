@@ -85,9 +85,7 @@ class SharedViewers:
 
     async def _ask_others(self, own_before: ViewerSample, now: float) -> None:
         """Ask the nodes at this address that have waited longest, and forget answers that no longer count."""
-        others = [
-            node for node in sharing_address(self.gossip.view()) if node.load and node.load.value.streams
-        ]
+        others = [node for node in sharing_address(self.gossip.view()) if node.viewers]
         self._asked_at = {node.name: self._asked_at.get(node.name, -math.inf) for node in others}
         asked = sorted(others, key=lambda node: self._asked_at[node.name])[:ASKED_MAX] if self._sample else []
         self._asked_at |= dict.fromkeys((node.name for node in asked), now)

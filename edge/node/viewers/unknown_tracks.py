@@ -43,7 +43,7 @@ class UnknownTracks:
         rounds = TokenBucket(_ROUNDS_PER_S, _ROUNDS_AT_ONCE, time.monotonic())
         while not self._others():  # noqa: ASYNC110
             await asyncio.sleep(_CHECK_EVERY_S)
-        if any(node.load and node.load.value.streams for node in self._others()):
+        if any(node.viewers for node in self._others()):
             await self._ask(_LATEST_TRACKS)
         while True:
             await asyncio.sleep(_CHECK_EVERY_S)

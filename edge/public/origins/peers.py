@@ -125,7 +125,7 @@ class FillSources:
     def is_remote(self, name: str) -> bool:
         """Whether a name is that of a node in another zone."""
         view = self._recent_view()
-        me = view.node(view.self_name)
+        me = view.me
         other = view.node(name)
         return me is not None and other is not None and me.member.zone != other.member.zone
 

@@ -149,7 +149,7 @@ class CdnRedirects:
         """What choices depend on, computed once for each view."""
         view = self.view()
         if view is not self._cluster.view:
-            viewers = sum(node.load.value.streams for node in view.nodes if node.load)
+            viewers = sum(node.viewers for node in view.nodes)
             self._cluster = _Cluster(view, Membership.of(view, time.monotonic() - self._started_at), viewers)
         return self._cluster
 

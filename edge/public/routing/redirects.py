@@ -395,8 +395,7 @@ class Routes:
         return query if new_zone == usual_zone else query._replace(zone=new_zone, region="")
 
     def _member(self) -> Member | None:
-        view = self._view()
-        node = view.node(view.self_name)
+        node = self._view().me
         return node.member if node else None
 
     def _has_zone_address(self, name: str) -> bool:

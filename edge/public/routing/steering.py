@@ -37,7 +37,7 @@ from edge.public.routing.route_query import place_in_query
 from edge.public.routing.shards import QUERY, STORED_S, Shards, is_reload, shard_number
 from edge.public.routing.steering_reports import PATHWAY_PREFIX, RerouteReports
 from edge.public.viewers.geo import Locator
-from edge.state.view import ClusterView, NodeView
+from edge.state.view import ClusterView
 
 STEERING_HEADER = "Edge-Steering"  # explains the order of the nodes
 FORMATS = {"hls": "application/vnd.apple.steering-list", "dash": "application/json"}  # with content types
@@ -140,10 +140,10 @@ class SteeringApi:
         number = shard_number(request, self.shards.policy.shards, self._rng)
         zone = later.zone if later else self._zone_of_session(request, number)
         if not (zone and self.shards.table.has_zone(zone)):
-            zone = self._own_zone()
+            zone = self._view().own_zone
         shard = Shard(zone, number)
         if reroute := self._reroute_of(request):
-            if later and reroute.used and reroute.bad_zone == self._own_zone():
+            if later and reroute.used and reroute.bad_zone == self._view().own_zone:
                 return None  # a redirect is faster than a start on the bad path
             shard = reroute.shard_for(shard, None if is_reload(request) else request.address)
         manifest_id = ManifestId("dash" if form is Format.MPD else "hls", shard, is_start=later is not None)
@@ -235,7 +235,7 @@ class SteeringApi:
 
         Shaka Player cannot use a relative URL.
         """
-        node = self._this_node()
+        node = self._view().me
         url = (
             node.member.viewer_url if node and node.takes_viewers and not moves else steering.pathways[0].url
         )
@@ -246,24 +246,16 @@ class SteeringApi:
 
         A clone keeps the scheme and port of its base. So there is one base for each of these, if possible at this node.
         """
-        node = self._this_node()
+        node = self._view().me
         own_urls = [node.member.viewer_url] if node else []
         by_base: dict[str, str] = {}
         for url in (*own_urls, *(pathway.url for pathway in pathways)):
             by_base.setdefault(clone_base_id(url), url)
         return tuple(Pathway(base, by_base[base]) for base in sorted(by_base) if base)
 
-    def _this_node(self) -> NodeView | None:
-        view = self._view()
-        return view.node(view.self_name)
-
     def _zone_url(self) -> str:
-        node = self._this_node()
+        node = self._view().me
         return node.member.zone_url if node else ""
-
-    def _own_zone(self) -> str:
-        node = self._this_node()
-        return node.member.zone if node else ""
 
     def _refuse(self, reason: str) -> Response:
         self.refused[reason] += 1
