@@ -1,10 +1,10 @@
 """`/v1/schedule`: planned events, and whether the cluster has the capacity for them."""
 
-import difflib
 from collections.abc import Callable
 from dataclasses import asdict, dataclass
 from typing import Any
 
+from edge.config.load import suggestion
 from edge.decide.orders import event_capacity as capacity
 from edge.decide.orders.event_capacity import CapacityCheck
 from edge.decide.orders.schedule import (
@@ -69,8 +69,7 @@ class ScheduleApi:
         name = fields["name"]
         names = [event.name for event in self.schedule.events]
         if name not in names:
-            near = difflib.get_close_matches(name, names, n=1)
-            hint = f"did you mean {near[0]}?" if near else "`edge schedule list` lists them"
+            hint = suggestion(name, names, "`edge schedule list` lists them")
             raise ConfigError("name", f"no event is called {name!r}", hint)
         created = self.events.create(SCHEDULED_EVENTS, ScheduledEvent(name, None), DELAY_MAX_S)
         return created | {"name": name, "at": None}
@@ -142,8 +141,7 @@ class ScheduleApi:
         known = sorted({node.member.zone for node in self.view().nodes if node.member.zone})
         for zone in event.zones:
             if zone not in known:
-                near = difflib.get_close_matches(zone, known, n=1)
-                hint = f"did you mean {near[0]}?" if near else "`edge members` lists them"
+                hint = suggestion(zone, known, "`edge members` lists them")
                 raise ConfigError("zones", f"no member is in {zone}", hint)
 
 

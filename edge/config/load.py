@@ -142,7 +142,8 @@ def _without_quotes(value: str) -> str:
     return value[1:-1] if quoted and value[0] not in value[1:-1] else value
 
 
-def suggestion(name: str, known: list[str]) -> str:
-    """The hint for a name that is not known."""
-    similar = difflib.get_close_matches(name, known, n=1)
-    return f"did you mean {similar[0]}?" if similar else f"known are: {', '.join(sorted(known))}"
+def suggestion(name: str, known: list[str], otherwise: str = "") -> str:
+    """The hint for a name that is not known: a similar one, else the hint `otherwise`, else all that are known."""
+    if similar := difflib.get_close_matches(name, known, n=1):
+        return f"did you mean {similar[0]}?"
+    return otherwise or f"known are: {', '.join(sorted(known))}"

@@ -5,13 +5,13 @@ import logging
 import secrets
 import time
 from collections.abc import Awaitable, Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any, Literal
 
 from edge.kubernetes.resources import ApiError
 from edge.net.backoff import Backoff
+from edge.net.tasks import wait_at_most
 from edge.state.token_bucket import TokenBucket
 
 log = logging.getLogger(__name__)
@@ -85,8 +85,7 @@ class EventWriter:
 
     async def flush(self, within_s: float) -> None:
         """Wait until all Events are sent or dropped, for up to `within_s`."""
-        with suppress(TimeoutError):
-            await asyncio.wait_for(self._queue.join(), within_s)
+        await wait_at_most(within_s, self._queue.join())
 
     def _count(self, *, dropped: bool) -> None:
         self._queue.task_done()

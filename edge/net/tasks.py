@@ -4,6 +4,7 @@ import asyncio
 import logging
 import time
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from typing import Any
 
 from edge.net.backoff import Backoff
@@ -22,6 +23,13 @@ async def cancel_and_wait(*tasks: asyncio.Future[Any] | None) -> None:
     for task in started:
         task.cancel()
     await asyncio.gather(*started, return_exceptions=True)
+
+
+async def wait_at_most(limit_s: float, awaitable: Awaitable[object]) -> None:
+    """Wait for something, and go on without an error if it takes longer than `limit_s`. It is then cancelled."""
+    with suppress(TimeoutError):
+        async with asyncio.timeout(limit_s):
+            await awaitable
 
 
 class TaskSupervisor:

@@ -10,13 +10,12 @@ import logging
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from typing import NamedTuple
 
 from edge.cache.disk.workers import BusyError, Workers
 from edge.cache.purge import Purge
 from edge.http.keys import target_of
-from edge.net.tasks import cancel_and_wait
+from edge.net.tasks import cancel_and_wait, wait_at_most
 from edge.nginx import cache_files
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.cache_index import EVERYTHING
@@ -112,8 +111,7 @@ class Purger:
         """Wait until all purges so far are complete, or the time is over."""
         idle = asyncio.Event()
         self.call_when_idle(idle.set)
-        with suppress(TimeoutError):
-            await asyncio.wait_for(idle.wait(), timeout_s)
+        await wait_at_most(timeout_s, idle.wait())
 
     async def run(self) -> None:
         """Apply purges until cancelled or closed."""

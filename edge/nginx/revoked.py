@@ -14,6 +14,7 @@ from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 
+from edge.net.tasks import wait_at_most
 from edge.nginx.flags import FlagFiles
 from edge.nginx.protocol import ANSWER_CACHED_S, REVOKED_FLAG, REVOKING_FLAG
 from edge.nginx.shared_folder import SharedFolder
@@ -99,9 +100,7 @@ class RevokedFiles:
             callbacks, self._callbacks = self._callbacks, []
             for callback in callbacks:
                 callback()
-            with suppress(TimeoutError):
-                async with asyncio.timeout(_RETRY_S):
-                    await self._changed.wait()
+            await wait_at_most(_RETRY_S, self._changed.wait())
 
     def _on_change(self, ident: str) -> None:
         self._pending[ident] = None

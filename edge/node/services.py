@@ -4,7 +4,6 @@ import asyncio
 import logging
 import os
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass
 from functools import partial
 
@@ -18,6 +17,7 @@ from edge.config.s3_keys import FIELD, S3Keys, parse_s3_keys, s3_keys_in
 from edge.config.services import ServiceTable, parse_services, service_origins
 from edge.model import ConfigError
 from edge.net.file_watcher import CHECK_EVERY_S, FileWatcher
+from edge.net.tasks import wait_at_most
 from edge.net.text_files import read_text
 
 log = logging.getLogger(__name__)
@@ -80,9 +80,7 @@ class Services:
     async def run(self) -> None:
         """Read the files again when they change, until cancelled."""
         while True:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(CHECK_EVERY_S):
-                    await self._asked.wait()
+            await wait_at_most(CHECK_EVERY_S, self._asked.wait())
             read_all = self._asked.is_set()
             self._asked.clear()
             for files in (self.files, self.header_files, self.key_files):

@@ -26,6 +26,7 @@ from edge.gossip.purges import Order
 from edge.http.copied_urls import without_secrets
 from edge.http_client import create_client
 from edge.model import CDN_OUTCOME, ConfigError, PurgeRecord
+from edge.net.tasks import wait_at_most
 from edge.node.cdns import Cdns
 from edge.node.orders.cdn_requests import (
     DONE,
@@ -168,8 +169,7 @@ class CdnPurges:
                     if records := self._next_to_send(queue):
                         queue.task = tasks.create_task(self._send(http, name, queue, records))
                         queue.task.add_done_callback(lambda _: self._changed.set())
-                with suppress(TimeoutError):
-                    await asyncio.wait_for(self._changed.wait(), _CHECK_EVERY_S)
+                await wait_at_most(_CHECK_EVERY_S, self._changed.wait())
                 self._changed.clear()
 
     def _cdns_to_purge(self) -> dict[str, Cdn]:

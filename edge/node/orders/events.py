@@ -42,6 +42,7 @@ from edge.model import (
     Durable,
     EventKind,
 )
+from edge.net.tasks import wait_at_most
 from edge.node.orders.cdn_purges import CdnPurges
 from edge.node.orders.event_json import entries_of, event_json, purge_json
 from edge.node.orders.purges import PAUSE_S, PurgeRunner
@@ -132,8 +133,7 @@ class DurableEvents:
         Raises:
             EventRejectedError: this node cannot take so many now.
         """
-        with suppress(TimeoutError):
-            await asyncio.wait_for(self.purges.wait_for_room(len(orders)), APPLY_TIMEOUT_S)
+        await wait_at_most(APPLY_TIMEOUT_S, self.purges.wait_for_room(len(orders)))
         entries = self.node.purges.create(orders, time.monotonic())
         self.process()
         self.flush()
@@ -370,13 +370,11 @@ class DurableEvents:
 
     async def _wait_for_turn(self, serial: int) -> None:
         """Wait until the cache has begun the purge with a serial, and then until it has applied it."""
-        with suppress(TimeoutError):
-            await asyncio.wait_for(self.purges.wait_until_taken(serial), TURN_TIMEOUT_S)
+        await wait_at_most(TURN_TIMEOUT_S, self.purges.wait_until_taken(serial))
         await self._wait_until_applied(serial)
 
     async def _wait_until_applied(self, serial: int) -> None:
-        with suppress(TimeoutError):
-            await asyncio.wait_for(self.purges.wait_until_applied(serial), APPLY_TIMEOUT_S)
+        await wait_at_most(APPLY_TIMEOUT_S, self.purges.wait_until_applied(serial))
 
     async def _save_elsewhere(self, event: Durable | None) -> str:
         return await self.save_elsewhere(event) if event and self.save_elsewhere else ""

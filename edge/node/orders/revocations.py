@@ -12,7 +12,6 @@ import math
 import re
 import unicodedata
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
@@ -22,6 +21,7 @@ from edge.gossip.events import EventRejectedError
 from edge.gossip.purges import Order
 from edge.model import ConfigError
 from edge.net.backoff import Backoff
+from edge.net.tasks import wait_at_most
 from edge.node.member_queries import MemberQueries
 from edge.node.orders.events import DurableEvents
 from edge.state.orders.revocations import (
@@ -130,8 +130,7 @@ class Revoker:
         turn = 0
         while True:
             self.table.expire(self.events.wall_s())
-            with suppress(TimeoutError):
-                await asyncio.wait_for(self._has_gap.wait(), CHECK_EVERY_S)
+            await wait_at_most(CHECK_EVERY_S, self._has_gap.wait())
             members = self.queries.others()
             has_gap = self._has_gap.is_set()
             self._has_gap.clear()

@@ -10,18 +10,17 @@ first one. An announcement has one round, at its time.
 """
 
 import asyncio
-import difflib
 import logging
 import math
 import time
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime
 from functools import partial
 from typing import Any
 
 from edge.config import ScheduleConfig
+from edge.config.load import suggestion
 from edge.decide.orders import event_capacity
 from edge.decide.orders.event_capacity import CapacityCheck, ClusterCapacity, cluster_capacity
 from edge.decide.orders.schedule import (
@@ -35,6 +34,7 @@ from edge.decide.orders.table import ANNOUNCEMENTS, SCHEDULED_EVENTS, TTL_MAX_S,
 from edge.http.copied_urls import without_secrets
 from edge.http.keys import BadTargetError, normal_target
 from edge.model import ConfigError, Durable, GossipEvent
+from edge.net.tasks import wait_at_most
 from edge.node.orders.events import DurableEvents, warn_unreadable
 from edge.state.view import ClusterView
 
@@ -244,10 +244,8 @@ class Schedule:
         """Call `update` in time for each phase of each event, until cancelled."""
         while True:
             pause_s = self.update()
-            with suppress(TimeoutError):
-                async with asyncio.timeout(pause_s):
-                    await self._changed.wait()
-                    self._changed.clear()
+            await wait_at_most(pause_s, self._changed.wait())
+            self._changed.clear()
 
     def update(self) -> float:
         """Report new phases, forget what is over, and speed up gossip near events.
@@ -278,8 +276,7 @@ class Schedule:
         """Refuse a zone without members, which is probably a typing error."""
         zones = sorted({node.member.zone for node in self._view().nodes})
         if zone and zone not in zones:
-            similar = difflib.get_close_matches(zone, zones, n=1)
-            hint = f"did you mean {similar[0]}?" if similar else "`edge members` lists the zones"
+            hint = suggestion(zone, zones, "`edge members` lists the zones")
             raise ConfigError("zone", f"no member is in {zone}", hint)
 
     def _announced(self) -> list[ScheduledEvent]:

@@ -9,7 +9,6 @@ import asyncio
 import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping
-from contextlib import suppress
 from dataclasses import KW_ONLY, dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -20,6 +19,7 @@ from edge.config.signing import RFC_9246, KeysFile
 from edge.decide.orders.table import SIGNING_KEYS
 from edge.gossip import GossipNode
 from edge.model import Durable, GossipEvent, UrgentEvent
+from edge.net.tasks import wait_at_most
 from edge.node.orders.events import DurableEvents
 from edge.node.orders.signing_key_orders import (
     WITHDRAWN,
@@ -105,8 +105,7 @@ class SigningKeys:
         held = self._held()
         while True:
             self._note_secrets()
-            with suppress(TimeoutError):
-                await asyncio.wait_for(self._has_orders.wait(), CHECK_EVERY_S)
+            await wait_at_most(CHECK_EVERY_S, self._has_orders.wait())
             if self._problem:  # try again
                 self._has_orders.set()
             await self._apply_new_orders()

@@ -24,6 +24,7 @@ from edge.config import Config
 from edge.decide.orders.table import is_stored
 from edge.gossip import GossipNode
 from edge.model import Address, ConfigError, Durable, EventKind, GossipEvent, UrgentEvent
+from edge.net.tasks import wait_at_most
 from edge.node.orders.state_file import Changes, Contents, StateFile, StoredNode
 from edge.node.sqlite_file import DamagedStateError, UnusableStateError
 from edge.state.orders.purges import Entry, SavedPurges
@@ -171,8 +172,7 @@ class OrderStore:
         """Write changes until cancelled."""
         while self._file:
             await self._write(self._file, self._settle_s)
-            with suppress(TimeoutError):
-                await asyncio.wait_for(self._changed.wait(), RETRY_S if self.problem else UPDATE_EVERY_S)
+            await wait_at_most(RETRY_S if self.problem else UPDATE_EVERY_S, self._changed.wait())
             self._changed.clear()
 
     async def close(self) -> None:

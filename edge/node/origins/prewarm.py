@@ -15,7 +15,6 @@ import logging
 import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from dataclasses import KW_ONLY, asdict, dataclass
 from functools import partial
 from typing import Any
@@ -37,7 +36,7 @@ from edge.decide.origins.popularity import (
 )
 from edge.decide.origins.prewarm import ReadyStreams, may_prefetch, select_rewinds
 from edge.model import Status
-from edge.net.tasks import cancel_and_wait
+from edge.net.tasks import cancel_and_wait, wait_at_most
 from edge.node.member_queries import MemberQueries
 from edge.node.orders.events import DurableEvents
 from edge.node.orders.schedule import ANNOUNCED_MAX, Schedule
@@ -112,10 +111,8 @@ class Prewarmer:
         try:
             while True:
                 self.update()
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(min(UPDATE_EVERY_S, self.schedule.next_s())):
-                        await self._changed.wait()
-                        self._changed.clear()
+                await wait_at_most(min(UPDATE_EVERY_S, self.schedule.next_s()), self._changed.wait())
+                self._changed.clear()
         finally:
             self._running = False
             await cancel_and_wait(*self._tasks.values())

@@ -9,7 +9,6 @@ connection to the origins that is too slow for the live segments.
 """
 
 import asyncio
-import difflib
 import time
 from collections import deque
 from collections.abc import Callable
@@ -18,6 +17,7 @@ from typing import Any
 
 from edge.cache.base import NodeCache
 from edge.config import MonsoonConfig
+from edge.config.load import suggestion
 from edge.decide.orders.table import OVERRIDES
 from edge.decide.overload.caps import CapReason
 from edge.decide.overload.level import Mode, Monsoon, Transition, zone_levels
@@ -254,8 +254,7 @@ class MonsoonRunner:
         names = {member.name if override.scope == "node" else member.zone for member in members}
         if override.scope == "cluster" or override.name in names:
             return
-        similar = difflib.get_close_matches(override.name, sorted(names), n=1)
-        hint = f"did you mean {similar[0]}?" if similar else "`edge members` lists nodes and zones"
+        hint = suggestion(override.name, sorted(names), "`edge members` lists nodes and zones")
         verb = "called" if override.scope == "node" else "in"
         raise ConfigError("name", f"no member is {verb} {override.name}", hint)
 
