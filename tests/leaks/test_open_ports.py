@@ -60,6 +60,7 @@ async def test_no_stream_or_token_without_an_admin_token_and_no_token_in_a_log(
     for command in (["purge", f"--url={url}"], ["prewarm", "--wait=1", url], ["revoke", "token", url]):
         await run_edge(*command, *options)
 
+    await until(is_counted, every_s=0.5)  # on a busy machine, the commands take longer than viewers count
     assert STREAM in await metrics(ADMIN_TOKEN)
     open_texts = [await metrics("of-another-cluster")]
     for (method, route), rule in RULES.items():
