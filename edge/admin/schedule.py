@@ -121,12 +121,12 @@ class ScheduleApi:
             and (event.at_ms or 0) < other.ends_ms
         ]
         together = [event, *overlapping]
-        needed = sum(self.schedule.needed_streams(concurrent) for concurrent in together)
+        needed = sum(self.schedule.needed_viewers(concurrent) for concurrent in together)
         peak = sum(concurrent.peak for concurrent in together)
         zones = capacity.check_zones(together, available, config.scale_up_minutes, config.safe_load)
         shares = capacity.zone_shares(event, available)
         return {
-            "needed": self.schedule.needed_streams(event),
+            "needed": self.schedule.needed_viewers(event),
             "beside": [other.name for other in overlapping],
             "verdict": _check_json(capacity.check_capacity(needed, available, config.safe_load)),
             "bitrate": asdict(capacity.check_bitrate(peak, self.view())),

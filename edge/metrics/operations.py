@@ -166,7 +166,7 @@ def schedule_metrics(schedule: Schedule) -> Iterator[Metric]:
     yield gauge(
         "edge_schedule_event_needed_streams",
         "Viewers expected at an event.",
-        {event.name: schedule.needed_streams(event) for event in schedule.events},
+        {event.name: schedule.needed_viewers(event) for event in schedule.events},
         "event",
     )
     yield counter(

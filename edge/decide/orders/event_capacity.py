@@ -75,7 +75,7 @@ def cluster_capacity(view: ClusterView, safe_load: float) -> ClusterCapacity:
     return ClusterCapacity(total.total, total.safe, total.nodes, total.node_capacity, by_zone)
 
 
-def needed_streams(event: ScheduledEvent, scale_up_minutes: float) -> int:
+def needed_viewers(event: ScheduledEvent, scale_up_minutes: float) -> int:
     """Viewers to provide capacity for: the peak, and the growth until a new node serves viewers."""
     return event.peak + math.ceil(event.growth_per_minute * scale_up_minutes)
 
@@ -137,7 +137,7 @@ def check_zones(
     needed: dict[str, float] = {}
     for event in events:
         for zone, share in zone_shares(event, capacity).items():
-            needed[zone] = needed.get(zone, 0.0) + share * needed_streams(event, scale_up_minutes)
+            needed[zone] = needed.get(zone, 0.0) + share * needed_viewers(event, scale_up_minutes)
     without_nodes = ClusterCapacity(node_capacity=capacity.node_capacity)
     checks = {}
     for zone in sorted(needed):

@@ -177,7 +177,10 @@ class OriginLink:
         self._slow_at = now
 
     def on_late(self, segment: ArrivingSegment, now: float) -> None:
-        """Note or correct the delay of a segment. One that has begun before the last withdrawal does not count."""
+        """Note or correct the delay of a segment, and forget those that have begun `_RECENT` durations before it.
+
+        A segment that has begun before the last withdrawal does not count, because the link has more room now.
+        """
         if segment.started_at < self._withdrew_at:
             return
         self._unreported.append(segment)
@@ -239,7 +242,7 @@ class OriginLink:
             # No segment has been slow for a while. Restore the lowest rendition, and those with a similar bitrate.
             lowest = min(self.withdrawn.values())
             self.withdrawn = {name: kbps for name, kbps in self.withdrawn.items() if _SIMILAR * kbps > lowest}
-            self._slow_at = now
+            self._slow_at = now  # the next one waits for a whole pause again
             self._restores.tried_at = now
 
     def _do_players_stall(self) -> bool:

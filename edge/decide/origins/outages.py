@@ -137,12 +137,13 @@ class Outages:
         """The shares of failed fills, by stream and by service. A service has the share of its best stream."""
         ended = Counter[Stream]()
         failed = Counter[Stream]()
-        failures = Counter[str]()
+        failed_by_service = Counter[str]()
         for stream, count in self._total.ended.items():
-            counted = stream if count >= FILLS_MIN else Stream(stream.service)  # rare ones count together
+            # Streams with too few fills for a verdict count together, as one stream without a name.
+            counted = stream if count >= FILLS_MIN else Stream(stream.service)
             ended[counted] += count
             failed[counted] += self._total.failed[stream]
-            failures[stream.service] += self._total.failed[stream]
+            failed_by_service[stream.service] += self._total.failed[stream]
         streams = dict[Stream, _Share]()
         services = dict[Stream, _Share]()
         for stream, count in ended.items():
@@ -153,7 +154,7 @@ class Outages:
             if stream.name:
                 streams[stream] = _Share(share, failed[stream])
             if service not in services or share < services[service].share:
-                services[service] = _Share(share, failures[stream.service])
+                services[service] = _Share(share, failed_by_service[stream.service])
         return streams, services
 
 

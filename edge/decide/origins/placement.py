@@ -73,11 +73,10 @@ def fill_sources(
     if me is None or (hops and not _all_in_zone(zone, hops, view)):
         yield ORIGIN
         return
-    is_in_shield = shield_zone != "" and zone == shield_zone  # this node is in the shield zone
-    # It fetches through the shield zone
-    is_shielded = shield_zone not in ("", zone) and order is not Order.DIRECT
-    if len(hops) >= HOPS_MAX:
-        if is_shielded:
+    is_in_shield = shield_zone != "" and zone == shield_zone
+    uses_shield = shield_zone not in ("", zone) and order is not Order.DIRECT
+    if len(hops) >= HOPS_MAX:  # two nodes of this zone have been asked already
+        if uses_shield:
             yield from _shield_owner(view, path, shield_zone)
         yield ORIGIN
         return
@@ -88,7 +87,7 @@ def fill_sources(
     others = [node for node in in_zone if node is not me and node not in owner]
     if order is Order.COPIES_FIRST:
         yield from (_source(node, cached_only=True) for node in others[:_CACHED_SOURCES_MAX])
-    shield = _shield_owner(view, path, shield_zone) if is_shielded else []
+    shield = _shield_owner(view, path, shield_zone) if uses_shield else []
     yield from shield
     successor = []  # the node that would be the owner without the first, unless that is this node
     if owner and others and others[0] is in_zone[1]:

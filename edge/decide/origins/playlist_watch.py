@@ -113,7 +113,7 @@ class PlaylistWatch:
             self._progress[origin] = SegmentProgress(newest, now, now)
 
     def on_problem(self, origin: str, problem: StreamFault, now: float) -> None:
-        """Record that an origin lacks the playlist, or fails."""
+        """Record that an origin lacks the playlist, or fails. It must then be seen to advance again."""
         before = self._sightings.get(origin)
         was_in_trouble = before and before.trouble and self._is_recent(before, now)
         seen = self._sighting(origin, now)
@@ -162,24 +162,24 @@ class PlaylistWatch:
         That request has no viewer's session, so `found` is what a new viewer would get: a playlist, a fault, or None
         if the origin refuses such requests.
         """
-        trouble = self._latest(origin).trouble
-        troubled = self._latest(origin).timeline  # the playlist as it was when the trouble was noticed
-        if not trouble:
+        fault = self._latest(origin).trouble
+        suspect = self._latest(origin).timeline  # the playlist as it was when the fault was noticed
+        if not fault:
             return
         if found is None:
-            # Nothing can be compared, so a playlist that viewers have had is believed. But not if it is gone,
-            # because a session that expires looks the same.
-            is_confirmed = self.served.timeline is not None and trouble is not StreamFault.GONE
+            # Nothing can be compared. So the fault is believed if viewers have had this playlist before. But a missing
+            # playlist is not believed, because a session that expires looks the same.
+            is_confirmed = self.served.timeline is not None and fault is not StreamFault.GONE
         elif isinstance(found, StreamFault) or not found.is_live or found.is_blank:
             is_confirmed = True  # a new viewer gets nothing to play either
-        elif troubled and troubled.lacks_segments:
-            is_confirmed = True  # own requests for its segments have shown that
-        elif trouble is StreamFault.RESTARTED:  # a new viewer must get the same new sequence numbers
+        elif suspect and suspect.lacks_segments:
+            is_confirmed = True  # the missing segments were found by requests of this node, not of a viewer
+        elif fault is StreamFault.RESTARTED:  # a new viewer must get the same new sequence numbers, right now
             after_restart = self._sightings[origin].latest or _UNKNOWN
             is_confirmed = continues(found, after_restart, stalled_s=0.0)
-        elif troubled and trouble is StreamFault.FROZEN:
-            is_confirmed = _ends_at_same_segment(found, troubled)
-        else:
+        elif suspect and fault is StreamFault.FROZEN:
+            is_confirmed = _ends_at_same_segment(found, suspect)
+        else:  # it was missing, failing or ended for one viewer, but a new one gets a live playlist
             is_confirmed = False
         self._confirmed[origin] = is_confirmed
 
@@ -210,7 +210,7 @@ class PlaylistWatch:
     def distrusts(self, origin: str, now: float) -> bool:
         """Whether an origin has lately been in trouble, or lagged at a recent check."""
         seen = self._sightings.get(origin)
-        lags = seen is not None and self._is_recent(seen, now) and not seen.level_checks
+        lags = seen is not None and self._is_recent(seen, now) and not seen.caught_up_checks
         return lags or now - self._bad_at.get(origin, -math.inf) < RETURN_S
 
     def is_near_end(self, number: int | None) -> bool:
@@ -320,14 +320,14 @@ class PlaylistWatch:
         if reason := at_usual.trouble:
             if move or now - at_usual.seen_at >= CHECK_MAX_S or not self.is_evidence(usual):
                 return None
-            since = round(wall - now + at_usual.good_at, 1)
+            since = _unix_time(at_usual.good_at, now, wall)
             return Move(self.current, usual, reason, self.path, since, reason is not StreamFault.RESTARTED)
         # The usual origin is well again. Only the watch that has moved the stream lets it return.
         if not (move and is_own and move.playlist == self.path):
             return None
         # Another process of the node may have seen the trouble, and this watch not yet.
         sound_s = min(at_usual.seen_at - self._bad_at.get(usual, -math.inf), wall - move.since)
-        if sound_s >= RETURN_S and at_usual.level_checks >= _CAUGHT_UP_CHECKS:
+        if sound_s >= RETURN_S and at_usual.caught_up_checks >= _CAUGHT_UP_CHECKS:
             return replace(move, to="", left=move.to, aligned=True)
         # It is too early to return. But the usual origin now continues what viewers have, so the move is aligned.
         return None if move.aligned else replace(move, aligned=True)
@@ -364,13 +364,13 @@ class PlaylistWatch:
         ends_playback = not (aligned or has_moved) and self._timeline.is_live
         if not self._is_dead(seen, GIVE_UP_TARGETS if ends_playback else DEAD_TARGETS):
             return None
-        if reason is not StreamFault.FAILING and may_have_own_numbers(
-            other.timeline or _UNKNOWN, self._timeline
-        ):
-            aligned = False  # the encoder itself has failed, so what advances is no late copy of its stream
+        # If the encoder itself has failed, a backup that is behind but advances cannot be a late copy of its stream.
+        is_encoder_at_fault = reason is not StreamFault.FAILING
+        if is_encoder_at_fault and may_have_own_numbers(other.timeline or _UNKNOWN, self._timeline):
+            aligned = False
         self._bad_at[left] = now
         self._adopt(backup, origins)
-        return Move(backup, left, reason, self.path, round(wall - now + seen.good_at, 1), aligned)
+        return Move(backup, left, reason, self.path, _unix_time(seen.good_at, now, wall), aligned)
 
     def _best_backup(self, origins: Sequence[str], move: Move | None, now: float) -> str | None:
         """Of the backups that disturb viewers least, the first that was seen to advance; None if none was.
@@ -380,7 +380,7 @@ class PlaylistWatch:
         seen = self._sightings[self.current]
         live = [other for other in self._backups(origins, now) if other.is_live]
         aligned = [other for other in live if self._is_aligned(other, seen)]
-        up_to_date = [other for other in aligned if other.level_checks]
+        up_to_date = [other for other in aligned if other.caught_up_checks]
         best = up_to_date or aligned or live
         for other in best:
             # The current origin must have been asked again since the backup was seen to advance. Otherwise both may
@@ -548,7 +548,7 @@ class PlaylistWatch:
             )
             has_ended = other.problem is StreamFault.ENDED and seen.problem is not StreamFault.ENDED
             if other.problem is None and other.is_live and (seen.problem or is_ahead):
-                ranks[other.origin] = 0 if other.level_checks else 1  # it goes on, at best without a lag
+                ranks[other.origin] = 0 if other.caught_up_checks else 1  # it goes on, at best without a lag
             elif has_ended and self._is_dead(seen) and continues(other.timeline, self._timeline, CHECK_MAX_S):
                 ranks[other.origin] = 2  # it tells players that the stream is over
             elif other.problem is None and seen.has_nothing:
@@ -559,6 +559,11 @@ class PlaylistWatch:
 def _wanted(origins: Sequence[str], move: Move | None) -> str:
     """Where the cluster wants a stream: at the origin of its move, or else at the usual one."""
     return move.to if move and move.to in origins else origins[0]
+
+
+def _unix_time(at: float, now: float, wall: float) -> float:
+    """The monotonic time `at` as Unix time, given the present in both clocks."""
+    return round(wall - now + at, 1)
 
 
 def _ends_at_same_segment(new: Timeline, old: Timeline) -> bool:

@@ -153,7 +153,7 @@ class Sighting:
     latest: Timeline | None = None  # of the latest answer that had one, which may be outdated
     problem: StreamFault | None = None  # of the latest answer, other than standing still
     proven_at: float = math.inf  # when it was first seen to advance, since it last failed or stood still
-    level_checks: int = 0  # answers in a row that did not lag behind what viewers have
+    caught_up_checks: int = 0  # answers in a row that did not lag behind what viewers have
 
     @property
     def is_standing(self) -> bool:
@@ -208,7 +208,7 @@ class Sighting:
             self.problem = failure_before
         elif is_progress and not self.problem:
             self.good_at = self.advanced_at
-        self.level_checks = 0 if is_behind else self.level_checks + 1
+        self.caught_up_checks = 0 if is_behind else self.caught_up_checks + 1
 
     def accept(self) -> None:
         """Accept the origin's numbers although they may be new, because viewers get them from now on."""

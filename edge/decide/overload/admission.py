@@ -49,4 +49,5 @@ def retry_after_s(min_s: int, rng: random.Random) -> int:
 
 
 def _at_level(limit: float, level: int) -> float:
+    """A load limit, lowered for a node whose level of monsoon mode restricts new viewers."""
     return min(limit, RESTRICTED_LOAD) if level >= RESTRICTED_LEVEL else limit

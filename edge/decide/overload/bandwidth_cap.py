@@ -89,14 +89,14 @@ class BandwidthCap:
         self._highest_kbps = highest_kbps
 
     def update(self, use: LinkUse, now: float) -> None:
-        """Begin, change or end the cap, and find how many viewers fit."""
+        """Begin, change or end the cap, and find how many viewers fit: at the wanted bitrate, and at the lowest."""
         self._estimate_wanted(use, now - self._updated_at)
         self._updated_at = now
         # If the bandwidth is unknown, it is taken to be just enough for the configured number of viewers.
-        budget_kbps = self._bandwidth_kbps or self._wanted_kbps * use.capacity
-        self.load = self._wanted_kbps * use.viewers / budget_kbps if budget_kbps else 0.0
-        if budget_kbps and use.may_cap:
-            self._update_cap(use, budget_kbps, now)
+        link_kbps = self._bandwidth_kbps or self._wanted_kbps * use.capacity
+        self.load = self._wanted_kbps * use.viewers / link_kbps if link_kbps else 0.0
+        if link_kbps and use.may_cap:
+            self._update_cap(use, link_kbps, now)
         else:
             self.kbps = None
         if self.kbps is None or self._is_above_floor(self.kbps):
@@ -169,18 +169,18 @@ class BandwidthCap:
         is_rush = use.viewers > _RUSH * self._present_viewers
         return _WANTED_FALL_BUSY_S if used >= LINK_IDLE or is_rush else _WANTED_FALL_S
 
-    def _update_cap(self, use: LinkUse, budget_kbps: float, now: float) -> None:
+    def _update_cap(self, use: LinkUse, link_kbps: float, now: float) -> None:
         """Adjust or end the present cap, or begin one.
 
         A cap begins at once if the link is far too full, and else once it has been too full for `smoothing_s`.
         `self.load` is the share of the link that viewers want, and `used` is the share that they get.
         """
         config = self._config
-        used = self._present_kbps / budget_kbps
-        share_kbps = budget_kbps / max(1, use.viewers * use.growth)
+        used = self._present_kbps / link_kbps
+        share_kbps = link_kbps / max(1, use.viewers * use.growth)
         is_growing = use.growth > 1
         full_load = config.load_full * _EARLY_AT if is_growing else config.load_full
-        is_busy = max(self._present_kbps, use.kbps) >= LINK_IDLE * budget_kbps
+        is_busy = max(self._present_kbps, use.kbps) >= LINK_IDLE * link_kbps
         is_far_too_full = is_busy and self.load >= _STEP * config.load_full
         # While the link has room, players absorb a small shortage. A cap would cost all of them a rendition.
         is_too_full = self.load >= config.load_full and used >= LINK_ROOM
@@ -223,7 +223,10 @@ class BandwidthCap:
             self.kbps = round_to_two_digits(kbps)
 
     def _adjust_factor(self, used: float, share_kbps: float, now: float) -> None:
-        """Lower the factor by a step on a congested link, or raise it on one with room. `used` is a share of it."""
+        """Lower the factor by a step on a congested link, or raise it on one with room.
+
+        `used` is the share of the link that is in use, and `share_kbps` is each viewer's equal part of the link.
+        """
         dwells = (now - self._changed_at) / self._config.dwell_s
         can_fall = self._is_above_floor(self._factor * share_kbps)
         # Near the floor, a rise that fails would stall viewers: they have no lower rendition to make room with.

@@ -3,6 +3,8 @@
 A node that knows its bandwidth reports two capacities: at the wanted bitrates, and at the lowest. Between them, it has
 room for as many viewers as can each get the fair share: a little less than the cluster's bandwidth over its viewers.
 So some node always has room, a crowd spreads until all zones have a similar quality, and few viewers have to move.
+
+In a node's `Load`, the field `streams` is its number of viewers.
 """
 
 import math
@@ -77,11 +79,11 @@ def fair_kbps(loads: Iterable[Load]) -> float:
 
     A node that is full at any bitrate does not count, however much bandwidth it has left.
     """
-    usable = [load for load in loads if load.streams < _OVERFLOW_MAX * load.viewers_max]
-    if not usable:
+    with_room = [load for load in loads if load.streams < _OVERFLOW_MAX * load.viewers_max]
+    if not with_room:
         return LOWEST_KBPS
-    viewers = sum(load.streams for load in usable) + 1
-    kbps = sum(load.bandwidth_kbps for load in usable) / viewers / _UNEVEN
+    viewers = sum(load.streams for load in with_room) + 1
+    kbps = sum(load.bandwidth_kbps for load in with_room) / viewers / _UNEVEN
     return _STEP ** math.floor(math.log(kbps, _STEP))  # rounded down to a power of `_STEP`
 
 

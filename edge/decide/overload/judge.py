@@ -98,6 +98,7 @@ class Judge:
         """
         bandwidth = self.bandwidth
         of_processes = self._capacity_of_processes(served.viewers, lag_s)
+        # Bandwidth may be enough for fewer: at the bitrates that viewers want, and at the lowest bitrate.
         self.capacity = of_processes.within_bandwidth(bandwidth.viewers)
         self.capacity_max = self.capacity
         if bandwidth.viewers_max > bandwidth.viewers:  # a bitrate cap would make room for more viewers
@@ -109,7 +110,7 @@ class Judge:
             rps=served.rps,
             capacity=self.capacity.viewers,
             health=0 if is_draining else _health(lag_s, is_failing=is_failing),
-            lag_ms=max(step for step in _LAG_STEPS_MS if step <= lag_s * 1000),
+            lag_ms=max(step for step in _LAG_STEPS_MS if step <= lag_s * 1000),  # rounded down
             level=level,
             bandwidth_kbps=self._admission.kbps,
             capacity_max=self.capacity_max.viewers if has_two_capacities else 0,
@@ -122,8 +123,8 @@ class Judge:
         if viewers and self._by_strain:
             capacities.append(self._by_strain)
         if viewers and lag_s >= self._admission.lag_s:  # a late node is full with the viewers that it has
-            few = min(FEW_VIEWERS, int(thresholds.FEW_VIEWERS_SHARE * self._viewers_max))
-            capacities.append(Capacity(max(viewers, few), Limit.LAG))
+            always_fit = min(FEW_VIEWERS, int(thresholds.FEW_VIEWERS_SHARE * self._viewers_max))
+            capacities.append(Capacity(max(viewers, always_fit), Limit.LAG))
         return min(capacities, key=lambda capacity: capacity.viewers)
 
 

@@ -126,7 +126,8 @@ class Monsoon:
             return RequiredLevel(0, self._finder.summary())
         level = max(levels.values())
         # It is worse to be full if refused viewers have no other node, or missing objects cannot be fetched.
-        is_cut_off = Cause.MINORITY in levels or levels.get(Cause.FAILING_FILLS, 0) >= 2
+        many_fills_fail = levels.get(Cause.FAILING_FILLS, 0) > 0  # a few are only watched, at level 0
+        is_cut_off = Cause.MINORITY in levels or many_fills_fail
         if Cause.NODE_LOAD in levels and is_cut_off:
             level = LAST_RESORT_LEVEL
         texts = {shortage.cause: shortage.what for shortage in self.shortages}
@@ -144,16 +145,16 @@ class Monsoon:
         after = self._next_state(required, now)
         if after is None:
             return ""
-        better_s = now - (self._changed_at if self._lower_since is None else self._lower_since)
+        better_since = self._changed_at if self._lower_since is None else self._lower_since
         self.automatic = after
         self._changed_at = now
         self._lower_since = None
         if after.severity > severity:
             return required.reason
-        return f"conditions have been better for {better_s:.0f} s; {required.reason}"
+        return f"conditions have been better for {now - better_since:.0f} s; {required.reason}"
 
     def _next_state(self, required: RequiredLevel, now: float) -> MonsoonState | None:
-        """The state to change to, or None to stay."""
+        """The state to change to, or None to stay. The module's docstring has the delays; monsoon begins at level 2."""
         mode, level = self.automatic
         unchanged_s = now - self._changed_at
         lower_s = 0.0 if self._lower_since is None else now - self._lower_since

@@ -172,10 +172,10 @@ def _reported(signals: Signals) -> Iterator[Shortage]:
 
 
 def _outage(service: str, streams: list[str]) -> Shortage:
-    """If a whole service fails, its streams are not listed, unless there is only one."""
+    """The outage of some streams of a service. Among them, the name "" stands for the whole service."""
     named = [stream for stream in streams if stream]
-    is_whole_service = "" in streams
-    whom = _viewers_of(service, () if is_whole_service and len(named) != 1 else named)
+    lists_streams = "" not in streams or len(named) == 1  # a single one is worth naming in any case
+    whom = _viewers_of(service, named if lists_streams else ())
     remedy = "expired objects are served, other nodes are asked for copies, and nothing is prefetched from it"
     return Shortage(Cause.OUTAGE, "the origin fails", None, service, whom, remedy)
 
@@ -195,7 +195,8 @@ def _thin_link(link: ThinLink) -> Shortage:
 def _load_of(nodes: list[NodeView]) -> float:
     """Viewers over capacity of some nodes together, without those that take no viewers."""
     loads = [node.load.value for node in nodes if node.load and node.load.value.capacity]
-    return sum(load.streams for load in loads) / sum(load.capacity for load in loads) if loads else 0.0
+    viewers = sum(load.streams for load in loads)
+    return viewers / sum(load.capacity for load in loads) if loads else 0.0
 
 
 def _viewers_of(service: str, streams: Sequence[str]) -> str:

@@ -156,7 +156,10 @@ class Candidates:
         return limit if limit < policy.full_load else policy.full_load
 
     def choose_nearest(self, query: RouteQuery, new: bool) -> Choice | None:
-        """Choose a node of the nearest tier that has one below its load limit; `new`: for a new viewer."""
+        """Choose a node of the nearest tier that has one below its load limit; `new`: for a new viewer.
+
+        In a busy tier, viewers are spread evenly if possible. That takes the name of the viewer, for its hash.
+        """
         for tier in self.layout.tiers(query):
             mean_load = self._tier_load(tier)
             limit = self._limit_for(mean_load)
@@ -189,9 +192,11 @@ class Candidates:
         """
         mean_load = self._mean_load(limit)
         if self.loads[node] > mean_load and query.viewer:
-            factor = multiplier(self.layout.names[node])
-            viewer_hash = (crc32(query.viewer.encode(errors="replace")) + 1) * factor * _REHASH & MASK
-            if viewer_hash < (self.loads[node] - mean_load) / (limit - mean_load) * _HASH_RANGE:
+            share_left = (self.loads[node] - mean_load) / (limit - mean_load)
+            # A hash of viewer and node decides who belongs to that share, so each node leaves other viewers.
+            node_hash = multiplier(self.layout.names[node])
+            pair_hash = (crc32(query.viewer.encode(errors="replace")) + 1) * node_hash * _REHASH & MASK
+            if pair_hash < share_left * _HASH_RANGE:
                 return "near the load limit: gets only some of the viewers"
         return ""
 
@@ -212,8 +217,7 @@ class Candidates:
         path = query.path
         busy_limit = min(limit, mean_load + BUSY_MARGIN)
         viewer_hash = crc32(query.viewer.encode(errors="replace"))
-        # The viewer's slice of a large group: the product and the shift scale the 32-bit hash to an index.
-        part = group.slices[viewer_hash * len(group.slices) >> 32] if group.slices else group
+        part = group.slice_for(viewer_hash) if group.slices else group
         order = part.orders.get(path) or self.layout.order(part, path)
         for rank, node in enumerate(order[:BUSY_RANKS], 1):
             if loads[node] < busy_limit and self._accepts(node, new):
@@ -222,12 +226,12 @@ class Candidates:
         best: int | None = None
         lowest = limit
         for pick in range(BUSY_PICKS):
-            viewer_hash = (viewer_hash + 1) * _REHASH & MASK
+            viewer_hash = (viewer_hash + 1) * _REHASH & MASK  # the viewer's next pseudo-random number
             other = group.node_at(viewer_hash / _HASH_RANGE)
             if loads[other] < lowest and self._accepts(other, new):
                 best = other
                 lowest = loads[other]
-            if pick and lowest < mean_load:
+            if pick > 0 and lowest < mean_load:
                 break
         if best is None:
             return None
@@ -246,7 +250,7 @@ class Candidates:
         """
         if query.viewer:
             if group.slices:
-                part = group.slices[crc32(query.viewer.encode(errors="replace")) * len(group.slices) >> 32]
+                part = group.slice_for(crc32(query.viewer.encode(errors="replace")))
                 if choice := self._first_or_second(tier, part, query, new, limit, may_offload=True):
                     return choice
             if choice := self._first_or_second(tier, group, query, new, limit, may_offload=True):
@@ -256,7 +260,10 @@ class Candidates:
     def _first_or_second(
         self, tier: Tier, group: Group, query: RouteQuery, new: bool, limit: float, *, may_offload: bool
     ) -> Choice | None:
-        """The first usable node by hash, or the second if that is clearly less loaded."""
+        """The first usable node by hash, or the second if that is clearly less loaded; None if none is usable.
+
+        A node is usable below `limit`, unless it rejects a `new` viewer or, with `may_offload`, leaves them to others.
+        """
         loads = self.loads
         new_limits = self.new_viewer_limits
         offload_from = self._mean_load(limit) if may_offload else math.inf

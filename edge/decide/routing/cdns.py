@@ -57,12 +57,15 @@ class Membership(NamedTuple):
 
     @classmethod
     def of(cls, view: ClusterView, age_s: float) -> Membership:
-        """The membership of the node whose view this is; `age_s` is the time since that node started."""
+        """The membership of the node whose view this is; `age_s` is the time since that node started.
+
+        It has joined a running cluster if it has started clearly later than the oldest member.
+        """
         members = [node.member for node in view.nodes if node.member.status is not Status.LEFT]
         # A member's generation is the time of its start, in seconds.
         starts = {member.name: generation_of(member.incarnation) for member in members}
-        later_s = starts.get(view.self_name, 0) - min(starts.values(), default=0)
-        return cls(max(1, len(members)), age_s if later_s > _STARTED_TOGETHER_S else math.inf)
+        has_joined = starts.get(view.self_name, 0) - min(starts.values(), default=0) > _STARTED_TOGETHER_S
+        return cls(max(1, len(members)), age_s if has_joined else math.inf)
 
 
 def viewers_max(cdn: Cdn, node: Membership) -> float:

@@ -42,7 +42,7 @@ def _explain_node(table: RoutingTable, query: RouteQuery, choice: Choice | None,
     member = node.member
     if why := _why_unavailable(node):
         return Candidate(member.name, member.zone, member.isp, node.ratio, None, 0, why)
-    candidates = table.candidates[is_last_resort(node)]  # 0: the normal nodes; 1: the last resorts
+    candidates = table.candidates_with(node)
     index = candidates.layout.index[member.name]
     load = candidates.loads[index]
     if choice is None or candidates is not choice.candidates:  # no node of its kind was chosen
@@ -50,6 +50,7 @@ def _explain_node(table: RoutingTable, query: RouteQuery, choice: Choice | None,
         if is_last_resort(node):
             verdict = f"{last_resort_reason(node)}: used only if no other node can take the viewer"
         return Candidate(member.name, member.zone, member.isp, load, None, 0, verdict)
+    # Find the limit and the group that routing has applied to this node. Only equally near nodes have a rank.
     tier, distance = _tier_of(index, query, choice)
     limit = candidates.load_limit(tier) if distance else choice.load_limit
     group = next(group for group in tier.groups if index in group.nodes)

@@ -196,7 +196,10 @@ def _leave_target(reroute: Reroute, seen: Situation) -> Reroute | None:
 
 
 def _give_up_groups(reroute: Reroute, seen: Situation, target: Target, count: int) -> Reroute | None:
-    """Take `count` groups from a target that is too full; None if none of them has anywhere to go."""
+    """Take `count` groups from a target that is too full; None if none of them has anywhere to go.
+
+    A group that no target has counts as `staying` at the bad zone.
+    """
     # Best is a step of the return that is due anyway, if it takes enough groups from this target.
     back = _step_back(reroute, seen)
     if back and sum(group in back.staying for group in target.groups) >= count:
@@ -273,7 +276,10 @@ def _return(reroute: Reroute, seen: Situation) -> Reroute | None:
 
 
 def _step_back(reroute: Reroute, seen: Situation) -> Reroute | None:
-    """Return some groups if the old path is as good. Those at the bad zone grow from 1 to 2, 3, 5, 8, 11, 14, 16."""
+    """Return some groups if the old path is as good again; None if not, or if it is too early or they do not fit.
+
+    Step by step, the groups at the bad zone grow from 1 to 2, 3, 5, 8, 11, 14 and 16.
+    """
     wait_s = _RETURN_AFTER_S * 2 ** min(reroute.relapses, _DOUBLINGS_MAX)
     if seen.now < reroute.left_at + wait_s:
         return None
@@ -286,10 +292,10 @@ def _step_back(reroute: Reroute, seen: Situation) -> Reroute | None:
         return None
     rooms = {target.source: seen.room(reroute, target.source, _KEEP_LOAD) for target in reroute.used}
     for _ in range(min(count, reroute.groups - len(reroute.staying))):
-        # The fullest target gives a group back. Of those with room, it is the farthest, which was added last.
-        first = min(reversed(reroute.used), key=lambda target: min(1, rooms[target.source]))
-        rooms[first.source] += 1
-        reroute = _with_target(reroute, replace(first, groups=first.groups[:-1]), Phase.RETURNING)
+        # The fullest target gives a group back. All with room count as equal; then the farthest, the last one, does.
+        giver = min(reversed(reroute.used), key=lambda target: min(1, rooms[target.source]))
+        rooms[giver.source] += 1
+        reroute = _with_target(reroute, replace(giver, groups=giver.groups[:-1]), Phase.RETURNING)
     return reroute if reroute.used else reroute.ended()
 
 
@@ -357,7 +363,7 @@ def _serves_normally(node: NodeView) -> bool:
 
 
 def zone_loads(view: ClusterView, full_load: float) -> dict[str, ZoneLoad]:
-    """The zones that take viewers."""
+    """The sums of each zone that takes viewers. A node's capacity counts up to the share `full_load`."""
     loads = dict[str, ZoneLoad]()
     for node in view.nodes:
         if node.load and _serves_normally(node):

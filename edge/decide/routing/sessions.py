@@ -122,18 +122,19 @@ Start = Here | AtZone | AtNode | AtCdn | Refused
 
 
 def where_to_begin(session: Session, node: ThisNode, router: Router, now: float) -> Start:
-    """Decide where a session begins. The answer may depend on nothing else than the arguments."""
+    """Decide where a session begins, by the list in the module's docstring. Only the arguments count."""
     if session.way is Way.ROUTED and session.chosen is None:
         return AtCdn(Need.FAILOVER) if Need.FAILOVER in session.cdns else Refused(Reason.NO_NODE)
     if not session.is_new:
         return _as_asked(session, router, Reason.RUNNING)
-    if session.way is not Way.TURNED_AWAY:
+    if session.way is not Way.TURNED_AWAY:  # one that was turned away must find room elsewhere
         if Need.SHARE in session.cdns:
             return AtCdn(Need.SHARE)
         if not node.admission.enabled:
             return _as_asked(session, router, Reason.UNCHECKED)
 
     limit = session_limit(session, node)
+    # Nodes offer less room to viewers of other zones, unless the viewer's zone has no nodes.
     zone = session.query.zone if router.table(now).has_nodes(session.query.zone) else ""
     if Need.OVERFLOW in session.cdns:
         # Once viewers overflow, nodes need some more room to get them back. Otherwise viewers would alternate.
@@ -142,7 +143,8 @@ def where_to_begin(session: Session, node: ThisNode, router: Router, now: float)
         return _find_room(session, node, router, search, now) or AtCdn(Need.OVERFLOW)
     # A node admits viewers up to `limit` times its capacity. With this offer, each of them still gets the fair share.
     fair_kbps = node.fair_kbps * limit
-    for kbps in (LOWEST_KBPS,) if fair_kbps == LOWEST_KBPS else (fair_kbps, LOWEST_KBPS):
+    offers_kbps = (LOWEST_KBPS,) if fair_kbps == LOWEST_KBPS else (fair_kbps, LOWEST_KBPS)
+    for kbps in offers_kbps:
         if start := _find_room(session, node, router, RoomSearch(limit, Offer(kbps, zone)), now):
             return start
     return Refused(Reason.FULL)

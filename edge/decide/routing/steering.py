@@ -193,6 +193,7 @@ class SteeringTable:
         count = self._policy.pathways
         skipped = _Skipped()
         skipped_elsewhere = _Skipped()
+        # First come the nodes of the shard's own zone, then those of other zones by distance.
         near = self._nodes_in_zone(shard, skipped_before, skipped)
         distances = self._distances(shard.zone, dict(previous.distances) if previous else {})
         elsewhere = self._nodes_elsewhere(shard, distances, skipped_before, skipped_elsewhere)
@@ -256,7 +257,7 @@ class SteeringTable:
         remaining = [
             self._nodes_with_capacity(self._zones[zone], shard, skipped_before, skipped) for zone in nearest
         ]
-        while remaining:
+        while remaining:  # take one node of each zone in turn, lazily, since the caller needs only a few
             unfinished = []
             for nodes in remaining:
                 if (node := next(nodes, None)) is not None:
@@ -319,7 +320,7 @@ class SteeringTable:
         for position, name in enumerate(previous.nodes):
             if why := self._why_skipped(shard, name, previous):
                 return f"{reason}; {name} {why}"
-            if position == 0 and name != first.name:
+            if position == 0 and name != first.name:  # nothing is wrong with it, so it has only stood in
                 return f"{reason}; {name} returns the shard to its owner"
         return f"{reason}; other nodes have joined or recovered"
 

@@ -54,7 +54,11 @@ class RoutingTable:
             normal.append(node if takes_viewers and not degraded else None)
             last_resort.append(node if takes_viewers and degraded else None)
         by_preference = (normal, last_resort) if any(last_resort) else (normal,)
-        self.candidates = [Candidates(self._layout, those, pending, policy) for those in by_preference]
+        self.candidates = [Candidates(self._layout, of_kind, pending, policy) for of_kind in by_preference]
+
+    def candidates_with(self, node: NodeView) -> Candidates:
+        """Those among whom a node that takes viewers is: the normal nodes, or the last resorts."""
+        return self.candidates[1 if is_last_resort(node) else 0]
 
     def set_pending(self, pending: Mapping[str, int]) -> None:
         """Set which viewers are on their way to nodes. This costs less than a new table."""

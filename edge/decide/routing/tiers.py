@@ -20,8 +20,9 @@ from edge.state.view import ClusterView, NodeView
 CACHED_RANKS_MAX = 1_000_000  # entries of all cached orders together, 8 bytes each
 SLICE_MIN = 48  # nodes; a group of twice as many is divided
 CACHED_PLACES_MAX = 1024  # queries may contain any zone name
+_CACHED_GROUPS_MAX = 4 * CACHED_PLACES_MAX
 _UNKNOWN_DISTANCE = 99
-_LOG_MASK = 64 * math.log(2)
+_LOG_HASH_RANGE = 64 * math.log(2)  # ln(hash) minus this is ln(u), with u from 0 to 1
 
 
 def capacity_weight(node: NodeView) -> float:
@@ -47,6 +48,10 @@ class Group:
         """The node for a number from 0 to 1; each node has a range in proportion to its weight."""
         return self.nodes[bisect_left(self.weight_sums, share * self.weight_sums[-1])]
 
+    def slice_for(self, viewer_hash: int) -> Group:
+        """The slice of a viewer, by a hash of 32 bits that is scaled to an index. The group must have slices."""
+        return self.slices[viewer_hash * len(self.slices) >> 32]
+
     def order(self, path: str) -> tuple[int, ...]:
         """The nodes by their rendezvous score for a path, highest first.
 
@@ -62,7 +67,7 @@ class Group:
         else:
             log = math.log
             weighted = [
-                (log((path_hash * factor >> shift & mask) | 1) - _LOG_MASK) * inverse
+                (log((path_hash * factor >> shift & mask) | 1) - _LOG_HASH_RANGE) * inverse
                 for factor, inverse in self.hash_params
             ]
             by_score = sorted(range(len(weighted)), key=weighted.__getitem__, reverse=True)
@@ -195,20 +200,20 @@ class Layout:
     def _group(self, nodes: Sequence[int], label: str) -> Group:
         """The group of these nodes with this label. There is only one, so that its cached orders are reused."""
         key = (tuple(nodes), label)
-        if key not in self._groups:
-            if len(self._groups) >= 4 * CACHED_PLACES_MAX:
-                self._groups.clear()
-                self._tiers.clear()
-                self._cached_ranks = 0
-            weights = [self._placements[index].weight for index in nodes]
-            hash_params = tuple(
-                (multiplier(self._placements[index].name), 1 / weight)
-                for index, weight in zip(nodes, weights, strict=True)
-            )
-            group = Group(label, key[0], hash_params, len(set(weights)) <= 1, tuple(accumulate(weights)))
-            group.slices = _divide(group)
-            self._groups[key] = group
-        return self._groups[key]
+        if key in self._groups:
+            return self._groups[key]
+        if len(self._groups) >= _CACHED_GROUPS_MAX:
+            self._groups.clear()
+            self._tiers.clear()  # they refer to the groups
+            self._cached_ranks = 0
+        placements = [self._placements[index] for index in nodes]
+        weights = [placement.weight for placement in placements]
+        hash_params = tuple((multiplier(placement.name), 1 / placement.weight) for placement in placements)
+        equal_weights = len(set(weights)) <= 1
+        group = Group(label, tuple(nodes), hash_params, equal_weights, tuple(accumulate(weights)))
+        group.slices = _divide(group)
+        self._groups[key] = group
+        return group
 
 
 def _divide(group: Group) -> tuple[Group, ...]:

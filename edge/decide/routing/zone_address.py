@@ -75,7 +75,8 @@ def proxy_weight(view: ClusterView) -> int:
         return 1
     own = me.load.value
     loads = (own, *others)
-    mean_load = sum(load.streams for load in loads) / sum(load.capacity for load in loads)
+    viewers = sum(load.streams for load in loads)
+    mean_load = viewers / sum(load.capacity for load in loads)
     weight = own.capacity / max(load.capacity for load in loads)
     load_max = max(_BUSY_LOAD, _LOAD_BOUND * mean_load)
     if own.ratio > load_max:
@@ -87,7 +88,7 @@ def fitness(node: NodeView) -> int:
     """A rank, the lower the better: 0 serves normally, 1 is a last resort, and from 2 on it takes no viewers."""
     if node.takes_viewers:
         return 1 if is_last_resort(node) else 0
-    return 2 + node.member.status
+    return 2 + node.member.status  # alive comes before suspect, unreachable and left
 
 
 def address_name(url: str) -> str:
@@ -96,7 +97,7 @@ def address_name(url: str) -> str:
 
 
 def _merge(nodes: list[NodeView]) -> NodeView:
-    """One node that stands for the fittest ones: it has their viewers, their capacity, and their shortest link."""
+    """One node in place of several. It has the viewers, the capacity and the shortest link of the fittest ones."""
     best = min(map(fitness, nodes))
     fittest = [node for node in nodes if fitness(node) == best]
     # All other fields are those of the node with the lowest level, among those that have reported a load.
@@ -104,9 +105,9 @@ def _merge(nodes: list[NodeView]) -> NodeView:
     report = model.load
     if report:
         loads = [node.load.value for node in fittest if node.load]
-        streams = sum(load.streams for load in loads)
+        viewers = sum(load.streams for load in loads)
         capacity = sum(load.capacity for load in loads)
-        total = structs.replace(report.value, streams=streams, capacity=capacity)
+        total = structs.replace(report.value, streams=viewers, capacity=capacity)
         report = structs.replace(report, value=total)
     links = (node.link for node in fittest if node.link)
     shortest = min(links, key=lambda link: link.rtt_s, default=None)

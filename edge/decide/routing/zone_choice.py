@@ -169,7 +169,7 @@ class ZoneChoice:
         zones = tuple((self.zones[name], share) for name, share in shares.items())
         # The fuller the nearest or chosen zones are, the sooner the shares may change, and the shorter is the TTL.
         load = max(candidate.load for candidate in (*tiers[0], *(zone for zone, _ in zones)))
-        stability = 0.0 if is_lost else _falling(load, BUSY_SHARE, FILLING_LOAD + _RAMP)
+        stability = 0.0 if is_lost else _falling(load, BUSY_SHARE, FILLING_LOAD + _RAMP)  # 1: the usual TTL
         return Split(zones, _SHORTEST_TTL + stability * (1 - _SHORTEST_TTL))
 
 
@@ -190,6 +190,7 @@ def _with_intakes(zones: Sequence[Zone]) -> tuple[Zone, ...]:
     peak_load = max(1.0, sum(zone.expected for zone in zones) / capacity)
 
     def with_intake(zone: Zone) -> Zone:
+        # The intake is the lower of two: what the zone's load allows, and what its coming events allow.
         by_load = _falling(zone.load, filling_load, min(1.0, filling_load + _RAMP))
         # Sessions stay where they begin, so a zone that is too small for an event shares it from the start.
         by_event = round(peak_load * zone.capacity / zone.expected, 3) if zone.expected else 1.0

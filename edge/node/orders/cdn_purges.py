@@ -28,18 +28,7 @@ from edge.http_client import create_client
 from edge.model import CDN_OUTCOME, ConfigError, PurgeRecord
 from edge.net.tasks import wait_at_most
 from edge.node.cdns import Cdns
-from edge.node.orders.cdn_requests import (
-    DONE,
-    DROPPED,
-    FAILED,
-    OUTCOMES,
-    PENDING,
-    TIMEOUT_S,
-    Attempt,
-    concerns,
-    send,
-    worse,
-)
+from edge.node.orders.cdn_requests import TIMEOUT_S, Attempt, CdnOutcome, concerns, send, worse
 from edge.node.orders.purges import purge_of
 from edge.state.bounded import BoundedDict
 from edge.state.orders.purges import RECORDS_MAX
@@ -64,7 +53,7 @@ class CdnPurgeResult(NamedTuple):
     stream: int
     first: int
     last: int
-    outcome: str
+    outcome: str  # a `CdnOutcome`, of this or a later version
     problem: str
 
     def continues(self, previous: CdnPurgeResult) -> bool:
@@ -105,9 +94,9 @@ class CdnPurges:
     @property
     def results(self) -> Counter[tuple[str, str]]:
         """Purges that this node has finished, by CDN and outcome."""
-        return Counter(
-            {(name, outcome): 0 for name in self._cdns_to_purge() for outcome in OUTCOMES} | self._results
-        )
+        final = [outcome.value for outcome in CdnOutcome if outcome is not CdnOutcome.PENDING]
+        zeros = {(name, outcome): 0 for name in self._cdns_to_purge() for outcome in final}
+        return Counter(zeros | self._results)
 
     def waiting(self) -> dict[str, tuple[int, float]]:
         """By CDN: how many purges wait, and the seconds for which the oldest one has."""
@@ -134,7 +123,7 @@ class CdnPurges:
                 if finished := queue.finished.get(position):
                     state = {"outcome": finished.outcome, "problem": finished.problem}
                 else:
-                    state = {"outcome": PENDING, "problem": queue.problem}
+                    state = {"outcome": CdnOutcome.PENDING, "problem": queue.problem}
                 states[name] = worse(states.get(name), state)
         return states
 
@@ -194,10 +183,10 @@ class CdnPurges:
         if len(queue.pending) > PENDING_MAX:
             (stream, number), (oldest, _) = queue.pending.popitem(last=False)
             problem = f"{PENDING_MAX} others are waiting"
-            self._finish(name, CdnPurgeResult(stream, number, number, DROPPED, problem))
+            self._finish(name, CdnPurgeResult(stream, number, number, CdnOutcome.DROPPED, problem))
             is_ours_to_send = self._own_purges_filter()
             if is_ours_to_send(oldest):  # all nodes drop it, but only one reports that
-                self._count(name, oldest, Attempt(DROPPED, problem))
+                self._count(name, oldest, Attempt(CdnOutcome.DROPPED, problem))
 
     def _finish(self, name: str, outcome: CdnPurgeResult) -> None:
         """Take purges out of a CDN's queue, and remember their outcome. Only a success replaces an earlier outcome."""
@@ -207,7 +196,7 @@ class CdnPurges:
         for number in range(first, outcome.last + 1):
             position = (outcome.stream, number)
             queue.pending.pop(position, None)
-            if outcome.outcome == DONE or position not in queue.finished:
+            if outcome.outcome == CdnOutcome.DONE or position not in queue.finished:
                 queue.finished.put(position, outcome)
 
     def _own_purges_filter(self) -> Callable[[PurgeRecord], bool]:
@@ -247,13 +236,13 @@ class CdnPurges:
             if position not in queue.pending:  # meanwhile it was dropped, or another node has finished it
                 continue
             _, waiting_since = queue.pending[position]
-            if attempt.outcome != PENDING:
+            if attempt.outcome != CdnOutcome.PENDING:
                 ended.append((record, attempt))
             elif now - waiting_since >= GIVE_UP_S:
-                ended.append((record, attempt._replace(outcome=FAILED)))
+                ended.append((record, attempt._replace(outcome=CdnOutcome.FAILED)))
             else:  # so that a purge that always fails does not hold up the others
                 queue.pending.move_to_end(position)
-        if failed := [attempt for attempt in attempts if attempt.outcome == PENDING]:
+        if failed := [attempt for attempt in attempts if attempt.outcome == CdnOutcome.PENDING]:
             pause_s = RETRY_S[min(queue.failures, len(RETRY_S) - 1)]
             queue.not_before = now + max(pause_s, *(attempt.retry_after_s for attempt in failed))
             queue.failures += 1
@@ -267,11 +256,11 @@ class CdnPurges:
 
     async def _attempt(self, http: aiohttp.ClientSession, name: str, record: PurgeRecord) -> Attempt:
         if (cdn := self._cdns_to_purge().get(name)) is None:
-            return Attempt(FAILED, "this node does not know how to purge there")
+            return Attempt(CdnOutcome.FAILED, "this node does not know how to purge there")
         try:
             return await send(http, cdn, purge_of(record), self.cdns.services)
         except ConfigError:
-            return Attempt(FAILED, "it needs a newer version")
+            return Attempt(CdnOutcome.FAILED, "it needs a newer version")
 
     def _publish(self, name: str, queue: _Queue, ended: list[tuple[PurgeRecord, Attempt]]) -> None:
         """Tell all nodes the outcomes of some purges. Consecutive purges with the same outcome share one record."""
@@ -295,7 +284,7 @@ class CdnPurges:
 
     def _count(self, name: str, record: PurgeRecord, attempt: Attempt) -> None:
         self._results[name, attempt.outcome] += 1
-        if attempt.outcome == DONE:
+        if attempt.outcome == CdnOutcome.DONE:
             log.info("purged %s at CDN %s", without_secrets(record.key), name)
         else:
             log.warning("%s may be left at CDN %s: %s", without_secrets(record.key), name, attempt.problem)

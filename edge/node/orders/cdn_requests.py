@@ -8,6 +8,7 @@ them.
 import asyncio
 import time
 from email.utils import parsedate_to_datetime
+from enum import StrEnum
 from typing import NamedTuple
 from urllib.parse import quote, urlsplit
 
@@ -24,10 +25,18 @@ from edge.net.text_files import read_text
 TIMEOUT_S = 10.0  # of one request
 RETRY_AFTER_MAX_S = 3600.0
 FASTLY_API = "https://api.fastly.com"
-OUTCOMES = ("done", "partial", "failed", "dropped", "unsupported")
-DONE, PARTIAL, FAILED, DROPPED, UNSUPPORTED = OUTCOMES
-PENDING = "pending"  # there is no outcome yet, and the purge will be sent again
 _TRY_AGAIN = frozenset((408, 429))  # and all errors of the server
+
+
+class CdnOutcome(StrEnum):
+    """What has become of a purge at a CDN. The values appear in answers of the admin port and in metrics."""
+
+    DONE = "done"
+    PARTIAL = "partial"  # the CDN has accepted it, but may have kept some objects
+    FAILED = "failed"
+    DROPPED = "dropped"  # too many purges were waiting
+    UNSUPPORTED = "unsupported"  # the CDN has no request for it
+    PENDING = "pending"  # it will be sent again
 
 
 class PurgeRequest(NamedTuple):
@@ -41,7 +50,7 @@ class PurgeRequest(NamedTuple):
 class Attempt(NamedTuple):
     """The result of one request."""
 
-    outcome: str  # one of `OUTCOMES`, or `PENDING`
+    outcome: CdnOutcome
     problem: str = ""
     retry_after_s: float = 0.0  # as the CDN demands
 
@@ -52,7 +61,7 @@ class UnsupportedError(Exception):
 
 def worse(first: dict[str, str] | None, second: dict[str, str]) -> dict[str, str]:
     """Of the states of two purges at one CDN, the one that stands for both: pending, a failure, partial, done."""
-    ranks = {DONE: 0, PARTIAL: 1, PENDING: 3}
+    ranks: dict[str, int] = {CdnOutcome.DONE: 0, CdnOutcome.PARTIAL: 1, CdnOutcome.PENDING: 3}
     return max(first or second, second, key=lambda state: ranks.get(state["outcome"], 2))
 
 
@@ -141,17 +150,23 @@ async def send(http: aiohttp.ClientSession, cdn: Cdn, purge: Purge, services: Se
             status = response.status
             retry_after = response.headers.get("Retry-After", "")
     except UnsupportedError as error:
-        return Attempt(UNSUPPORTED, str(error))
+        return Attempt(CdnOutcome.UNSUPPORTED, str(error))
     except TimeoutError:
-        return Attempt(PENDING, f"no answer within {TIMEOUT_S:g} s")
+        return Attempt(CdnOutcome.PENDING, f"no answer within {TIMEOUT_S:g} s")
     except (aiohttp.ClientError, ConfigError, ValueError) as error:  # ValueError: a line break in the token
-        return Attempt(PENDING, str(error) or type(error).__name__)
+        return Attempt(CdnOutcome.PENDING, str(error) or type(error).__name__)
     if status < 300 or (status == 404 and cdn.purge == "http"):  # some servers say so if nothing was stored
         left = _may_be_left(cdn, purge)
-        return Attempt(PARTIAL, f"status {status}; {left}; see purge_covers") if left else Attempt(DONE)
+        return (
+            Attempt(CdnOutcome.PARTIAL, f"status {status}; {left}; see purge_covers")
+            if left
+            else Attempt(CdnOutcome.DONE)
+        )
     if status >= 500 or status in _TRY_AGAIN:
-        return Attempt(PENDING, f"status {status}", min(RETRY_AFTER_MAX_S, _seconds_of(retry_after)))
-    return Attempt(FAILED, f"status {status}")
+        return Attempt(
+            CdnOutcome.PENDING, f"status {status}", min(RETRY_AFTER_MAX_S, _seconds_of(retry_after))
+        )
+    return Attempt(CdnOutcome.FAILED, f"status {status}")
 
 
 def _may_be_left(cdn: Cdn, purge: Purge) -> str:

@@ -164,9 +164,9 @@ class Schedule:
             self._capacity = (view, cluster_capacity(view, self.config.safe_load))
         return self._capacity[1]
 
-    def needed_streams(self, event: ScheduledEvent) -> int:
+    def needed_viewers(self, event: ScheduledEvent) -> int:
         """Viewers for whom an event needs capacity."""
-        return event_capacity.needed_streams(event, self.config.scale_up_minutes)
+        return event_capacity.needed_viewers(event, self.config.scale_up_minutes)
 
     def near(self, lead_s: float) -> list[ScheduledEvent]:
         """The events that are running, or begin within `lead_s`."""
@@ -182,7 +182,7 @@ class Schedule:
         config = self.config
         near = self.near(config.capacity_lead_s)
         zones = event_capacity.check_zones(near, self.capacity(), config.scale_up_minutes, config.safe_load)
-        return sum(self.needed_streams(event) for event in near), zones
+        return sum(self.needed_viewers(event) for event in near), zones
 
     def growth_per_s(self) -> float:
         """The viewers that running events expect to gain each second; 0 once the cluster has their peaks."""

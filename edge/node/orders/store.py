@@ -68,6 +68,14 @@ class _Version(NamedTuple):
     purge_serial: int
 
 
+class _Progress(NamedTuple):
+    """The fields of `StoredNode` whose change is worth a write, even if no order has changed."""
+
+    applied: int
+    peers: list[Address]
+    contact_s: int
+
+
 @dataclass(eq=False, repr=False)
 class OrderStore:
     """The stored orders of one node."""
@@ -80,7 +88,7 @@ class OrderStore:
     def __post_init__(self) -> None:
         # The file, and the thread that reads and writes it
         self._file = StateFile(Path(self.config.state_folder)) if self.config.state_folder else None
-        self._thread = Workers("edge-state", 1, _JOBS_MAX)
+        self._thread = Workers("edge-state", threads=1, waiting_max=_JOBS_MAX)
         self.problem = "" if self._file else NO_FOLDER  # why orders are not stored
         self.errors = 0
 
@@ -90,10 +98,11 @@ class OrderStore:
         self._peers: list[Address] = []  # some other members, which the next start waits for
         self.contact_s = 0  # Unix time of the last hour in which this node was in its cluster with others
         self.has_joined = False  # set from outside; `contact_s` advances only after that
-        # The file's clock minus the monotonic one. The file's clock runs only while a node uses the file.
+        # The monotonic clock begins anew after a reboot, so stored times use a clock of the file. That one runs only
+        # while a node uses the file. This is its time minus the monotonic one.
         self._file_clock_offset_s = -time.monotonic()
 
-        # A confirmed purge is stored as applied only after `_settle_s`, when a crash can no longer undo it.
+        # A purge that the cache has confirmed is stored as applied only after `_settle_s`, when no crash can undo it.
         self._settle_s = NGINX_SETTLE_S if self.config.cache.backend == "nginx" else 0.0
         self._unsettled: deque[tuple[float, int]] = deque()  # time of confirmation and serial
         self._applied = 0  # serial of the last purge that has settled
@@ -102,17 +111,17 @@ class OrderStore:
         self._written = _Version(None, 0)
         self._events: dict[tuple[EventKind, str], Durable] = {}
         self._written_id_count = 0  # of revocations, including outdated ones
-        self._written_summary: tuple[int, list[Address], int] | None = (
-            None  # `_applied`, `_peers`, `contact_s`
-        )
+        self._written_progress: _Progress | None = None
         self._replaces_all = True  # the file's contents are not known, so the next write replaces them
 
         # What waits for the next write
-        self._changed_ids: dict[str, None] = {}  # of the tokens and subscribers whose revocation has changed
+        self._changed_ids: dict[
+            str, None
+        ] = {}  # ids whose revocation has changed; a set that keeps its order
         self._callbacks: list[Callback] = []
         self._changed = asyncio.Event()  # wakes `run`
         if self._file:
-            self.revocations.subscribe(lambda changed_id: self._changed_ids.update({changed_id: None}))
+            self.revocations.subscribe(self._changed_ids.setdefault)
 
     @property
     def is_configured(self) -> bool:
@@ -224,15 +233,15 @@ class OrderStore:
         """Write what has changed. Then call those who wait for it, also if it has failed."""
         self._update_summary(settle_s)
         version = self._version
-        summary = (self._applied, self._peers, self.contact_s)
+        progress = _Progress(self._applied, self._peers, self.contact_s)
         callbacks, self._callbacks = self._callbacks, []
         try:
-            if self.problem or (version, summary) != (self._written, self._written_summary):
+            if self.problem or (version, progress) != (self._written, self._written_progress):
                 changes = self._changes()
                 self._replaces_all = True  # unless this write is known to succeed
                 await self._thread.run(file.write, changes)
                 self._written = version
-                self._written_summary = summary
+                self._written_progress = progress
                 self._replaces_all = False
                 if self.problem:
                     self.problem = ""

@@ -114,7 +114,10 @@ class OriginMonitor:
             await asyncio.sleep(self.config.check_s * random.uniform(1 - _JITTER, 1 + _JITTER))
 
     async def _is_healthy(self, http: aiohttp.ClientSession, origin: Origin, server: OriginServer) -> bool:
-        """Send one check. An object store (bucket) has no health page, so it passes if it accepts the credentials."""
+        """Send one check. An object store (bucket) has no health page, so it passes if it accepts the credentials.
+
+        Only the body of its error tells a missing object from refused credentials.
+        """
         path = self.config.check_path
         bucket = origin.bucket_at(server)
         url = URL(server.url + path, encoded=True)
@@ -131,7 +134,7 @@ class OriginMonitor:
                 body = await response.content.readexactly(ERROR_MAX_BYTES)
             except asyncio.IncompleteReadError as shorter:
                 body = shorter.partial
-            bucket.check(response.status, body)  # raises `UpstreamError` if the body shows a refusal
+            bucket.check(response.status, body)  # raises `UpstreamError` for a refusal
             return response.status in _HEALTHY or response.status in MISSING
 
     def _origin_status(self, state: OriginState, pool: OriginPool, now: float) -> dict[str, Any]:

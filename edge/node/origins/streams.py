@@ -173,7 +173,7 @@ class StreamMonitor:
                 ended = replace(move, to="")  # a move to nowhere returns the stream to its usual origin
                 if self._streams.moved[stream].is_own:  # only the node that has made it tells the others
                     self._announce_move(stream, ended)
-                self._streams.apply(stream, ended, 0.0, is_own=False)
+                self._streams.apply(stream, ended, for_s=0.0, is_own=False)
 
     def _service_of(self, stream: str) -> tuple[str, list[str]]:
         """The name of a stream's service, and its origins, the usual one first."""

@@ -112,7 +112,9 @@ class MonsoonRunner:
             self._report(transition)
 
     def order_override(self, fields: dict[str, Any]) -> dict[str, Any]:
-        """Create an override from `level` (None withdraws it), and perhaps `scope`, `name` and `for_s`.
+        """Send an operator's override to all nodes, and describe its event.
+
+        `fields` has `level` (None withdraws the override), and perhaps `scope`, `name` and `for_s`.
 
         Raises:
             ConfigError: no member has this name or zone.
@@ -149,11 +151,14 @@ class MonsoonRunner:
         }
 
     def _level_max(self) -> int:
-        """The highest level whose remedies may be applied to single streams and services."""
+        """The highest level whose remedies may be applied to single streams and services.
+
+        It is that of the settings. An override can raise it, or end all remedies by level 0.
+        """
         automatic = self.config.level_max if self.config.enabled else 0
         if self._override is None:
             return automatic
-        if not self._override.level:  # an override to level 0 ends all remedies
+        if not self._override.level:
             return 0
         return max(automatic, self._override.level)
 

@@ -148,8 +148,8 @@ class CensusTaker:
         self.report_usage()
         now = time.monotonic()
         if self.own.left:
-            # A count finds only those who are in the last 2 s before they are forgotten.
-            # So if it stands for 10 s, five times as many have left.
+            # A viewer shows as having left only for the last 2 s before they are forgotten. So a count finds those who
+            # have left within 2 s. If the part was in use for 10 s, five times as many have left.
             factor = (now - self._own_at) / (VIEWER_TTL_S - LEFT_AFTER_S)
             viewers = {stream: -factor * left for stream, left in self.own.left.items()}
             self.on_usage(Usage(self._wall_s() - _AFTER_LEAVING_S, self._wall_s(), viewers, {}))

@@ -84,7 +84,10 @@ class SharedViewers:
         )
 
     async def _ask_others(self, own_before: ViewerSample, now: float) -> None:
-        """Ask the nodes at this address that have waited longest, and forget answers that no longer count."""
+        """Ask the nodes with viewers at this address, those that have waited longest first. Forget outdated answers.
+
+        A node without viewers of its own has nothing to compare, and asks nobody.
+        """
         others = [node for node in sharing_address(self.gossip.view()) if node.viewers]
         self._asked_at = {node.name: self._asked_at.get(node.name, -math.inf) for node in others}
         asked = sorted(others, key=lambda node: self._asked_at[node.name])[:ASKED_MAX] if self._sample else []

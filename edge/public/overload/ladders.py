@@ -63,10 +63,10 @@ class VariantIndex:
             counts = self._ladders.setdefault(target, {})
             counts[ladder] = counts.get(ladder, 0) + 1
         if len(self.playlists) > PLAYLISTS_MAX:
-            # One viewer can invent any number of queries, which must not displace all other playlists.
-            queried = [playlist for playlist in self.playlists if "?" in playlist]
+            # The oldest one goes. But a viewer can invent any number of queries, so those get at most half of the room.
+            with_query = [playlist for playlist in self.playlists if "?" in playlist]
             oldest = next(iter(self.playlists))
-            self._forget(queried[0] if len(queried) > PLAYLISTS_MAX / 2 else oldest)
+            self._forget(with_query[0] if len(with_query) > PLAYLISTS_MAX / 2 else oldest)
 
     def has_lower(self, target: str) -> bool:
         """Whether a media playlist is a known variant whose players have a lower video rendition to go to."""

@@ -82,8 +82,8 @@ class Pacer:
         playlist = stored.playlist
         if isinstance(playlist, MediaPlaylist) and (playlist.parts or playlist.preload_hints):
             return not playlist.ended  # low latency leaves no time for pacing
-        stored_at, is_reloaded = self._read.get(target, (None, False))
-        if stored_at == stored.stored_at:
+        version_read, is_reloaded = self._read.get(target, (None, False))
+        if version_read == stored.stored_at:
             return is_reloaded
         is_reloaded = False
         if isinstance(playlist, MediaPlaylist) and not playlist.ended:
@@ -118,12 +118,16 @@ class Pacer:
             size_bytes = round(own_kbps * _BYTES_PER_KBIT * segment.duration_s)
         if size_bytes <= _SMALL_BYTES:
             return None
+        # At that throughput, but never so slowly that the player falls behind the stream.
         duration_s = min(size_bytes / _BYTES_PER_KBIT / kbps, segment.share * segment.duration_s)
         pause_s = _LONG_PAUSE_SHARE * segment.duration_s if is_above_cap and segment.may_pause else _PAUSE_S
         return Pace(size_bytes, duration_s, min(pause_s, duration_s))
 
     def _learn_hls(self, target: str, playlist: MediaPlaylist, modified_at: float) -> None:
-        """Note the latest segments of a media playlist, except those that come in parts or as byte ranges."""
+        """Note the latest segments of a media playlist, so that `pace` knows their durations and bitrates.
+
+        Those that come in parts or as byte ranges are left out, and so are not paced.
+        """
         if not (choices_kbps := self._ladders.choices_kbps(target)):
             return
         latest = playlist.segments[-_LATEST:]

@@ -75,10 +75,17 @@ class Overload:
         """Let the fair share and the bandwidth cap follow the latest loads, and the growth of scheduled events."""
         loads = loads_with_bandwidth(view)
         self.fair_kbps = fair_kbps(loads)
-        growth = self._growth.update(loads, scheduled_per_s, now) if self.config.admission.kbps else 1.0
+        knows_bandwidth = self.config.admission.kbps > 0
+        growth = self._growth.update(loads, scheduled_per_s, now) if knows_bandwidth else 1.0
         load = self.judge.load
         self.judge.bandwidth.set_renditions(*self.session_bitrates.mean_kbps())
-        use = LinkUse(load.streams, load.kbps, self.config.node.capacity, growth, may_cap)
+        use = LinkUse(
+            viewers=load.streams,
+            kbps=load.kbps,
+            capacity=self.config.node.capacity,
+            growth=growth,
+            may_cap=may_cap,
+        )
         self.judge.bandwidth.update(use, now)
 
     def warn_if_full(self) -> None:
@@ -95,7 +102,8 @@ class Overload:
         """A new session has found no room at any node. Tell the operator if `node.capacity` is to blame here."""
         capacity = self.config.node.capacity
         viewers = self.traffic.viewer_count(time.monotonic())
-        if self.judge.capacity_max.limit is not Limit.SETTING or not 0 < capacity <= viewers:
+        is_full_by_setting = self.judge.capacity_max.limit is Limit.SETTING and 0 < capacity <= viewers
+        if not is_full_by_setting:
             return
         if self.config.admission.kbps:
             advice = "admission.kbps has room for more, so set it for the lowest rendition"

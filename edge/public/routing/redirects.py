@@ -19,7 +19,7 @@ import orjson
 
 from edge.config import AdmissionConfig, RoutingConfig
 from edge.decide.overload.admission import Priority, followers_max, retry_after_s
-from edge.decide.overload.fair_share import LOWEST_KBPS, WANTED_KBPS, Offer
+from edge.decide.overload.fair_share import LOWEST_KBPS, Offer
 from edge.decide.routing.cdns import Need
 from edge.decide.routing.explain import NO_NODE_AVAILABLE
 from edge.decide.routing.query import RouteAnswer, RouteQuery, policy_from_config
@@ -239,7 +239,10 @@ class Routes:
         return self._redirect(request, chosen, with_query(request.path_at_nodes, request.query))
 
     def redirect_object(self, request: Request) -> Response | None:
-        """A redirect to the viewer's node, for an object at `ROUTE_PATH`/<path>; None if this node serves it."""
+        """A redirect to the viewer's node, for an object at `ROUTE_PATH`/<path>; None if this node serves it.
+
+        The path may have a mark, which names the node that the session was given, or the viewer's shard.
+        """
         chosen, by_place = self._sticky.find(request)
         target = with_query(request.path_at_nodes, request.query)
         if chosen is None:
@@ -272,7 +275,7 @@ class Routes:
         return None if isinstance(found, Refused) else self._redirect(request, found, target)
 
     def refuse(self, refused: Refused) -> Response:
-        """The 503 for a viewer who finds no node."""
+        """The 503 for a viewer who finds no node: because none takes viewers at all, or because all are full."""
         if refused.reason is Reason.NO_NODE or self._overload is None:
             self.unroutable += 1
             headers = {"Retry-After": str(self._rng.randint(*RETRY_AFTER_S)), **_NO_STORE}
@@ -285,17 +288,19 @@ class Routes:
                 "Retry-After": str(retry_after_s(wait_s, self._rng)),
             }
             response = text_response(503, _FULL, headers)
-            if not self.cdn_needs:  # whether another CDN takes the next viewer depends on their token
+            # Workers may give the next viewers the same refusal, unless another CDN might accept their tokens.
+            if not self.cdn_needs:
                 response.lease = Lease(retry_after_s=wait_s)
             count(response, self._count_refused)
         response.refusal = FULL
         return response
 
     def lease_for(self, name: str, *, node_url: str = "") -> Lease | None:
-        """A lease, with which a worker process may give the same node to some more viewers without asking again.
+        """A lease, with which a worker process may give the node `name` to some more viewers without asking again.
 
         The worker reports these followers later, and they then count as being on their way to the node. None if each
         viewer needs their own decision: another CDN gets a share of them, or the node's load is not known.
+        `node_url` is where followers are redirected to; empty if the response is no redirect.
         """
         if self.shares_viewers:
             return None
@@ -304,14 +309,12 @@ class Routes:
         if node is None or node.load is None:
             return None
         load = node.load.value
-        viewers = load.streams + table.pending.get(name, 0)
-        # A node that is full at the bitrates that viewers want may still have room at the lowest.
-        kbps = WANTED_KBPS if viewers < load.capacity else LOWEST_KBPS
-        capacity = Offer(kbps).capacity(load)
-        viewers_max = followers_max(viewers, capacity, self.router.policy.full_load)
-        return Lease(
-            viewers_max=viewers_max, node_url=node_url, counters=(partial(self._add_followers, name),)
-        )
+        viewers = node.viewers + table.pending.get(name, 0)
+        capacity = load.capacity  # at the bitrates that viewers want
+        if viewers >= capacity:  # it may still have room at the lowest bitrate
+            capacity = Offer(LOWEST_KBPS).capacity(load)
+        followers = followers_max(viewers, capacity, limit=self.router.policy.full_load)
+        return Lease(viewers_max=followers, node_url=node_url, counters=(partial(self._add_followers, name),))
 
     def update(self) -> bool:
         """Whether the node of a shard, or of the viewers who stay with one, has changed since the last call."""
@@ -349,7 +352,7 @@ class Routes:
     def _route(
         self, request: Request, query: RouteQuery, target: str, *, is_new: bool, is_proxied: bool = True
     ) -> Routed:
-        """Let routing choose a node. A new session gets another one, a CDN or none, if that has no room."""
+        """Let routing choose a node, and count the redirect. If that has no room, a new session goes elsewhere."""
         now = time.monotonic()
         with self._observer.route(query.zone) as on_chosen:
             chosen = self.router.table(now).route(query)
@@ -359,7 +362,7 @@ class Routes:
         found = self.begin(request, session, target)
         if isinstance(found, CdnAnswer | Refused):
             return found
-        assert isinstance(found, AtNode)
+        assert isinstance(found, AtNode)  # a routed session gets a node by name, even if it is this one
         node = found.answer.node
         if request.method != "HEAD":  # which no viewer follows
             self.redirects[node] = self.redirects.get(node, 0) + 1
@@ -381,7 +384,10 @@ class Routes:
         return not (given.zone or given.region) and self._keeps(place)
 
     def _rerouted(self, query: RouteQuery, client: str) -> RouteQuery:
-        """The query with the zone to which the viewer's group is rerouted, if it would else use the bad path."""
+        """The query with the zone to which the viewer is rerouted, if they would else use a bad network path.
+
+        A reroute moves the viewers of one place in groups, and `client` selects the group.
+        """
         reroute = self._reroutes.get((query.zone, query.isp))
         if reroute is None:
             return query

@@ -88,7 +88,10 @@ class Shards:
         return steering
 
     def update(self) -> bool:
-        """Recompute the orders that players may still use; whether any has changed since the last call."""
+        """Recompute the orders that players may still use, the latest first.
+
+        Return whether the nodes of any order have changed since the last call, here or in `order`.
+        """
         now = self.clock()
         self._table_at = now
         changed, self._changed = self._changed, False

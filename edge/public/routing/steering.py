@@ -95,7 +95,7 @@ class SteeringApi:
         self._rng = rng  # assigns shards to viewers without a session id
 
     def answer(self, request: Request) -> Response:
-        """The response to a request for a path below `STEERING_PREFIX`."""
+        """The manifest of the shard that a path below `STEERING_PREFIX` names, or a refusal."""
         if not self.enabled:
             return self._refuse("ended")
         manifest_id = _parse(request.raw_path)
@@ -104,6 +104,8 @@ class SteeringApi:
         if not self._is_known(manifest_id.shard):
             return self._refuse("unknown")
         self._cdns.on_steering_request(request)
+
+        # Viewers of one shard get different orders only while some provider is rerouted from its zone.
         shard = manifest_id.shard
         varies_by_place = any(reroute.bad_zone == shard.zone for reroute in self._reroutes.values())
         reroute = self._reroute_of(request) if varies_by_place else None
@@ -205,7 +207,9 @@ class SteeringApi:
         """
         preferred = steering.pathways[0].url
         if manifest_id.format == "dash" and not manifest_id.is_start:
-            server = self._server or preferred  # dash.js resolves a relative URL by that of its page
+            server = (
+                self._server or preferred
+            )  # dash.js would resolve a mere path against the URL of its page
         elif self._zone_url():
             server = preferred  # the player needs that connection anyway
         else:

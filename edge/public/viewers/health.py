@@ -132,7 +132,10 @@ class HealthMeter:
         return ViewerCounts(self.viewers.by_stream(selection, now), self._refused.count(selection, now))
 
     def survey(self, is_stuck: Callable[[str], bool], now: float) -> Survey:
-        """The states of all viewers, scaled up from the followed sessions. `is_stuck` gets the path of a playlist."""
+        """The states of all viewers, scaled up from the followed sessions, and the quality of their network paths.
+
+        `is_stuck` says whether the playlist at a path has stopped advancing.
+        """
         self._forget_silent(now)
         weights = defaultdict[tuple[str, str, State], float](float)
         playing = dict[str, State]()  # the viewers whose goodput is a sample of their network path
@@ -143,6 +146,7 @@ class HealthMeter:
             weights[*session.place, state] += self.viewers.weight(name, now)
         scale = self.viewers.count(now) / sum(weights.values()) if weights else 0.0
         counts = {key: scale * weight for key, weight in weights.items()}
+        # Each path gets its number of viewers from these counts, and its quality from the samples.
         by_place = [
             (NetworkPath((zone, isp), ""), PathStats(viewers=count))
             for (zone, isp, _), count in counts.items()
@@ -184,11 +188,11 @@ class HealthMeter:
             return None
         place = self.locator.place_of_address(request.address)
         self._sessions[viewer] = SessionHealth((place.zone, place.isp))
-        if place.zone and viewer not in self._goodputs:
+        if place.zone and viewer not in self._goodputs:  # goodput rates the path from a zone, so it needs one
             self._goodputs[viewer] = Goodput(client_network(request.address), now)
         if len(self._sessions) > SESSIONS_MAX:
             self._halve_sample()
-        return self._sessions.get(viewer)
+        return self._sessions.get(viewer)  # halving may just have dropped it
 
     def _halve_sample(self) -> None:
         """Follow only half as many sessions, by one more bit in the mask for their hashes."""

@@ -26,6 +26,7 @@ RECORDS_MAX_BYTES = 8 << 20  # of keys and bodies
 STREAMS_MAX = 1024
 LATE_S = 5.0  # younger purges are fetched and applied at a pace that viewers do not notice, older ones at full speed
 _HISTORY = 4096  # earlier digests of this node that those of other nodes are compared with
+_UNKNOWN_STREAMS = 0  # the stream of a gap, if this node does not know in which streams it has missed records
 _DIGEST_BYTES = 6
 _POSITION = struct.Struct(">QQ")
 
@@ -98,9 +99,8 @@ class PurgeStreams:
         return min(head.rank for head in self._heads.values()) if len(self._heads) >= STREAMS_MAX else 0
 
     def add(self, record: PurgeRecord, ordered_at: float) -> Entry:
-        """Add the next record of a stream, or a gap, which is a record that stands for missed ones."""
-        # Nodes forget the oldest streams beyond `STREAMS_MAX`. A gap in those has the stream 0, and moves no head.
-        if record.stream:
+        """Add the next record of a stream, or a gap, which stands for the missed ones up to its number."""
+        if record.stream != _UNKNOWN_STREAMS:
             self._set_head(Head(record.stream, record.number, record.rank))
         if record.is_gap:  # like trimmed records, missed ones can no longer be listed
             self.trimmed_at = max(self.trimmed_at, ordered_at)

@@ -70,8 +70,9 @@ def _combine(first: Revocation, second: Revocation) -> Revocation:
     An order without an end would hold the entry for ever. Once it is replaced, it counts for `UNDO_KEPT_S`.
     """
     rank, until_s = max((first.rank, first.until_s), (second.rank, second.until_s))
-    endless_s = NO_END if until_s >= NO_END else rank // 1000 + UNDO_KEPT_S  # a rank is about a time in ms
-    keep_s = max(one.keep_s if one.keep_s < NO_END else endless_s for one in (first, second))
+    ordered_s = rank // 1000  # a rank is about a time in milliseconds
+    keep_endless_s = NO_END if until_s >= NO_END else ordered_s + UNDO_KEPT_S
+    keep_s = max(order.keep_s if order.keep_s < NO_END else keep_endless_s for order in (first, second))
     return Revocation(rank, until_s, keep_s)
 
 

@@ -19,7 +19,7 @@ from edge.state.viewers.token_use import TokenUse
 SEGMENTS_MAX = 1024
 CLIENTS_MIN = 3  # a URL that fewer clients use may have the token or the session of one viewer
 MIN_RATE = 0.05  # segments with less than one request in 20 s are not reported
-# Time passes so much more slowly for the rates of sessions, which are rarer than requests.
+# The unit of time for the rates of new sessions. They are rarer than requests, so their rates must fade more slowly.
 _START_UNIT_S = 10.0
 STARTS_END_S = 10.0  # after its last new session, a stream is no longer reported, and so not prefetched
 
@@ -46,12 +46,14 @@ class HotSegments:
         self._candidates: dict[str, None] = {}  # the last top paths, and those requested since
 
     def add(self, path: str, now: float, count: int = 1, clients: Iterable[str] = ()) -> None:
-        """Count requests for `path`; `clients` are the different ones that sent them."""
+        """Count requests for `path`. It stays out of `top` while too few different `clients` have sent them."""
         if (requests := self._sums.get(path)) is None:
             if len(self._sums) >= 2 * self._capacity:
                 self._shrink(now)
             requests = self._sums[path] = DecayingSum()
-            requests.add(self._floor.rate(now) * RATE_TAU_S, now)  # the highest rate that was removed
+            requests.add(
+                self._floor.rate(now) * RATE_TAU_S, now
+            )  # begin at the highest rate that was removed
             if self._needs_clients or "?" in path:
                 self._few_clients[path] = set()
         requests.add(float(count), now)
@@ -85,6 +87,7 @@ class HotSegments:
         return len(self._sums)
 
     def _shrink(self, now: float) -> None:
+        """Keep the half of the paths with the higher rates."""
         by_rate = sorted(self._sums.items(), key=lambda item: (-item[1].rate(now), item[0]))
         self._sums = dict(by_rate[: self._capacity])
         self._few_clients = {path: known for path, known in self._few_clients.items() if path in self._sums}
@@ -159,7 +162,7 @@ class Traffic:
             client: its address and User-Agent; needed if the segment has a query.
             is_guest: whether the viewer gets its media from another node.
             sent: the object.
-            is_copy: see `Viewers.record`.
+            is_copy: whether all of it was sent. Such copies show how many players share the viewer's name.
         """
         viewers = self._guests if is_guest else self.viewers
         viewers.record(viewer, now, address, size_bytes, sent, is_copy=is_copy)
@@ -235,8 +238,9 @@ class Traffic:
         return self._segments.top(now)
 
     def demand(self, now: float) -> Demand:
-        """Return where viewers begin to play."""
-        self._known_rewinds.clear()
+        """Return where viewers begin to play: the streams with most new sessions, and the most rewound segments."""
+        self._known_rewinds.clear()  # the live edge has moved on, so more segments may be rewinds by now
+        # `_starts` counts time in units of `_START_UNIT_S`, so times and rates are converted.
         starts = self._starts.top(now / _START_UNIT_S, since=(now - STARTS_END_S) / _START_UNIT_S)
         streams = tuple(HotSegment(hot.path, round(hot.rate / _START_UNIT_S, 2)) for hot in starts)
         return Demand(streams, self._rewinds.top(now))

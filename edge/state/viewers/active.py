@@ -108,7 +108,7 @@ class Viewers:
         viewer.stream = track.stream or viewer.stream
         viewer.every_s = sent.every_s or viewer.every_s
         if track.segment_s:
-            viewer.has_played = True
+            viewer.has_played = True  # it is a live segment
             # Copies take memory and time, so they are kept only once a client requests as often as a player.
             if is_copy and (viewer.copies or idle_s < 2 * track.segment_s):
                 viewer.copies = viewer.copies or SegmentCopies()
@@ -116,6 +116,7 @@ class Viewers:
         if viewer.copies and (players := viewer.copies.recount(now)) is not None:
             viewer.by_stream = players
             self._set_players(viewer, sum(players.values()) or 1)
+        # A crowd proves its viewers by the data that it receives.
         if self._crowds and (received := self._crowds.get(viewer.address)):
             received.add(_proving_kbit(size_bytes, track), now)
         return known is None
@@ -149,8 +150,8 @@ class Viewers:
             self.remove(oldest)
         if self._crowds and now - self._updated_at >= _UPDATE_EVERY_S:
             self._updated_at = now
-            excess = [self._sizes[address] - self._credible(address, now) for address in self._crowds]
-            self._uncounted = sum([count for count in excess if count > 0])
+            unproven = [self._sizes[address] - self._credible(address, now) for address in self._crowds]
+            self._uncounted = sum([count for count in unproven if count > 0])
         players = self._players - self._uncounted
         if players <= 0:
             return 0

@@ -192,13 +192,15 @@ class Goodput:
         segment = self._recent[-1]
         window_s = BUFFER_SEGMENTS * segment.duration_s
         since = self.requested_at - window_s
-        if since < self._began_at or now > self.requested_at + window_s:
+        is_new = since < self._began_at
+        is_silent = now > self.requested_at + window_s
+        if is_new or is_silent:
             return None
         kbits = [_KBIT_PER_BYTE * size_bytes for at, size_bytes in self._sent if at > since]
         kbps = sum(kbits) / window_s
-        # A player that fills its buffer receives more than it plays.
+        # A player that fills its buffer receives more than it plays, which must not become its usual rate.
+        # Unless segments come in parts, the largest response is one whole segment, and shows what it plays.
         played_kbps = kbps
-        # The largest response is one whole segment, which shows the bitrate that it plays.
         if segment.number is not None:
             played_kbps = min(kbps, max(kbits, default=0) / segment.duration_s)
         # The usual rate is the highest so far, which fades to 37% in `_USUAL_TAU_S`.

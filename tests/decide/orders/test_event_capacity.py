@@ -12,7 +12,7 @@ from edge.decide.orders.event_capacity import (
     check_capacity,
     check_zones,
     cluster_capacity,
-    needed_streams,
+    needed_viewers,
     zone_shares,
 )
 from edge.decide.orders.schedule import ScheduledEvent
@@ -32,8 +32,8 @@ def capacity_of(safe_load=1.0, **zones):
 
 
 def test_growth_until_new_nodes_serve_is_added_to_the_peak():
-    assert needed_streams(FINAL, 5) == 30_500_000
-    assert needed_streams(replace(FINAL, growth_per_minute=0), 5) == 25_000_000
+    assert needed_viewers(FINAL, 5) == 30_500_000
+    assert needed_viewers(replace(FINAL, growth_per_minute=0), 5) == 25_000_000
 
 
 @pytest.mark.parametrize(
