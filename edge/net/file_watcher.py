@@ -67,6 +67,13 @@ class FileWatcher:
         """Names of the files whose present contents are not used because they, or files read with them, are wrong."""
         return {name for group in self._groups if group.error for name in group.names}
 
+    def successor(self) -> FileWatcher:
+        """A watcher without files, which goes on with the counts of this one."""
+        watcher = FileWatcher(self._retry)
+        watcher.reloads = self.reloads
+        watcher.failures = self.failures
+        return watcher
+
     def add(self, names: Sequence[str], read: Callable[[], None], *, must_exist: bool = True) -> WatchedFiles:
         """Read files now, and again whenever one of them changes.
 

@@ -74,9 +74,7 @@ class Cdns:
         """
         services = protection.table
         cdns = parse_cdns(text, where, frozenset(service.name for service in services.services))
-        key_files = FileWatcher()
-        key_files.reloads = self.key_files.reloads
-        key_files.failures = self.key_files.failures
+        key_files = self.key_files.successor()
         signers: dict[str, CdnSigner] = {}
 
         for cdn in cdns:

@@ -97,18 +97,13 @@ class Services:
         protection = self.protect(table)
         protection.check_change(self._latest, self.file)
         self.check(table)
-        files = FileWatcher()
+        files = self.header_files.successor()
         headers = dict[str, OriginHeaders]()
-        files.reloads = self.header_files.reloads
-        files.failures = self.header_files.failures
-        for file in {
-            service.origin_headers_file: None for service in table.services if service.origin_headers_file
-        }:
+        named = dict.fromkeys(service.origin_headers_file for service in table.services)
+        for file in filter(None, named):
             headers[file] = self._origin_headers.get(file, OriginHeaders())
             files.add([file], partial(_read_headers, headers[file], file))
-        key_files = FileWatcher()
-        key_files.reloads = self.key_files.reloads
-        key_files.failures = self.key_files.failures
+        key_files = self.key_files.successor()
         keys = watch_s3_keys(self.s3_key_files(table), self._s3_keys, key_files)
         self.read_also(text, self.file, protection)  # last, so that all of the file is used or nothing
         for warning in protection.warnings():
@@ -120,7 +115,7 @@ class Services:
         self._latest = protection
 
     def refresh(self) -> None:
-        """Apply the services as they are configured and changed now. Tell the subscribers if they are others."""
+        """Apply the services as they are configured and changed now. Call `on_change` if they are others."""
         protection = self._latest
         table = self.overlay(protection.table)
         if (table, protection.table) == (self.table, self.protection.table):

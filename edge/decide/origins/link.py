@@ -239,11 +239,7 @@ class OriginLink:
         if self._do_players_stall():
             self._withdraw([segment for segment in self._late.values() if has_lower(segment.playlist)], now)
         elif self.withdrawn and now - max(self._slow_at, self._withdrew_at) >= self._restores.pause_s:
-            # No segment has been slow for a while. Restore the lowest rendition, and those with a similar bitrate.
-            lowest = min(self.withdrawn.values())
-            self.withdrawn = {name: kbps for name, kbps in self.withdrawn.items() if _SIMILAR * kbps > lowest}
-            self._slow_at = now  # the next one waits for a whole pause again
-            self._restores.tried_at = now
+            self._restore(now)  # no segment has been slow for a while
 
     def _do_players_stall(self) -> bool:
         """Whether the recent delays of any rendition add up to `_STALLING_DELAY`.
@@ -260,6 +256,14 @@ class OriginLink:
             self.prefers_detour = False
             self._probes.factor = 1
             self._restores.factor = 1
+
+    def _restore(self, now: float) -> None:
+        """Restore the lowest withdrawn rendition, and those with a similar bitrate: with 700 kbit/s, up to 1,000."""
+        lowest = min(self.withdrawn.values())
+        restored = {name for name, kbps in self.withdrawn.items() if lowest >= _SIMILAR * kbps}
+        self.withdrawn = {name: kbps for name, kbps in self.withdrawn.items() if name not in restored}
+        self._slow_at = now  # as if a segment were slow, so that the next rendition waits for a whole pause
+        self._restores.tried_at = now
 
     def _withdraw(self, late: list[ArrivingSegment], now: float) -> None:
         """Withdraw the highest of the late renditions, and those with a similar bitrate."""

@@ -138,7 +138,8 @@ class KeyringManager:
         """Note a command as a difference from the keys file, and try to execute it."""
         command = key_commands.parse_command(event.key, event.body)
         if command is None or self.path is None:
-            self._fail(f"key command {event.key} by {event.origin} is ignored; it may need a newer version")
+            why = "this node has no gossip.keys_file" if command else "it may need a newer version"
+            self._fail(f"key command {event.key} by {event.origin} is ignored; {why}")
             return
         match command.action:
             case "use":

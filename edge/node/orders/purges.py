@@ -51,6 +51,7 @@ class PurgeRunner:
         self._changed = asyncio.Event()  # wakes those who wait in `_until`
         # Purges that are applied but not logged yet, each with the number of objects that it has matched.
         self._unlogged: list[tuple[PurgeRecord, int]] = []
+        self.has_gap = asyncio.Event()  # set at each gap, whose records may have been revocations
         self.is_current = False  # the cache holds nothing that was purged before this process started
 
     def start(self, restored: Restored, *, has_objects: bool, expects_others: bool) -> None:
@@ -159,6 +160,7 @@ class PurgeRunner:
             change = "accepted again" if is_undo else "revoked"
             log.info("ids of tokens or subscribers: %d %s, requested at %s", id_count, change, record.origin)
         if record.is_gap:
+            self.has_gap.set()
             revalidated = self.cache.purge(revalidate_all(record.body != SOFT), "", age_s)
             log.warning("this node may have missed purges, so it revalidates all %d objects", revalidated)
         elif record.is_purge and (count := self._purge_once(record, age_s)) is not None:

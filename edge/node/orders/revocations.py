@@ -64,8 +64,7 @@ class Revoker:
     services: Callable[[], ServiceTable]  # returns the current ones
 
     def __post_init__(self) -> None:
-        self._has_gap = asyncio.Event()  # set from a gap until a member has sent its table
-        self.table.on_gap = self._has_gap.set
+        self._has_gap = self.events.purges.has_gap  # stays set until a member has sent its table
         self.queries.handlers[_QUESTION] = self._table_for
 
     async def order(self, fields: dict[str, Any]) -> dict[str, Any]:

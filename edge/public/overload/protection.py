@@ -22,6 +22,7 @@ log = logging.getLogger(__name__)
 
 _WARN_EVERY_S = 60.0
 _PRIORITIES = {Content.LIVE: Priority.LIVE, Content.DVR: Priority.DVR, Content.VOD: Priority.VOD}
+_RAISE_CAPACITY = "raise node.capacity to the number of viewers who fit at the lowest rendition"
 _WHY_FULL = {
     Limit.BANDWIDTH: "they use admission.kbps",
     Limit.LAG: "its event loop is late",
@@ -106,9 +107,9 @@ class Overload:
         if not is_full_by_setting:
             return
         if self.config.admission.kbps:
-            advice = "admission.kbps has room for more, so set it for the lowest rendition"
+            advice = f"admission.kbps has room for more, so {_RAISE_CAPACITY}"
         else:
-            advice = "to lower bitrates first, set admission.kbps, and node.capacity for the lowest rendition"
+            advice = f"to lower bitrates first, set admission.kbps, and {_RAISE_CAPACITY}"
         self._warn(f"viewers are refused because node.capacity is {capacity}; {advice}")
 
     def _warn(self, text: str) -> None:

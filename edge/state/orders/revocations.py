@@ -97,7 +97,6 @@ class Revocations:
         self.digest = 0  # equal on nodes with the same orders
         self.version = 0  # counts changes
         self.dropped = 0  # entries that did not fit
-        self.on_gap: Callable[[], None] = lambda: None  # the streams have lost records, which may be orders
         self._subscribers: list[Callable[[str], None]] = []  # callbacks, see `subscribe`
         self._now_s = 0.0  # the time of the last `expire`
         self._due_s = math.inf  # before this time, no revocation ends and no entry may be deleted
@@ -111,9 +110,7 @@ class Revocations:
         self._subscribers.append(subscriber)
 
     def apply(self, record: PurgeRecord) -> int:
-        """Merge the order in a record, if it has one, and return the number of its ids. A gap calls `on_gap`."""
-        if record.is_gap:
-            self.on_gap()
+        """Merge the order in a record, if it has one, and return the number of its ids."""
         if ids := ids_in(record):
             until_s = int(record.body)
             ordered_s = (record.at >> TICK_BITS) // 1000

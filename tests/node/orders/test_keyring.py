@@ -188,3 +188,12 @@ async def test_unknown_key_command_changes_nothing_and_is_reported(site, caplog)
     )
     await until(lambda: "is ignored; it may need a newer version" in caplog.text)
     assert pune.gossip.keys.ring.keys == (OLD,)
+
+
+async def test_node_without_a_keys_file_says_why_it_ignores_a_key_command(running, caplog):
+    pune = await running.start("pune")
+    order = keyorders.create_install(
+        NEW, KeyRing((OLD,)), pune.config.node.cluster, bytes(keyorders.NONCE_BYTES)
+    )
+    pune.events.create(KEY_COMMANDS, Text(order.name.removeprefix(KEY_COMMANDS.prefix), order.body))
+    await until(lambda: "is ignored; this node has no gossip.keys_file" in caplog.text)
