@@ -6,6 +6,7 @@ from edge.demo.processes import edge_command
 from edge.demo.reserved_ports import reserve_port
 from edge.model import Address
 from http_client import metric_value
+from loadtest.load.nodes.program import flags_of
 from programs import Node, Process
 from wait import until
 
@@ -33,9 +34,7 @@ class Cluster:
 
     async def start_node(self, name, **settings):
         """Start a node with settings such as `node_zone="west"`, and wait until it is running."""
-        settings = self._with_defaults(name, settings)
-        flags = [f"--{key.replace('_', '-')}={value}" for key, value in settings.items()]
-        node = Node(name, self._folder, *flags)
+        node = Node(name, self._folder, *flags_of(self._with_defaults(name, settings)))
         self._processes.append(node)
         self.nodes[name] = node
         await node.wait_until_running()

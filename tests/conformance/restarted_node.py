@@ -10,6 +10,7 @@ import aiohttp
 
 from edge.demo.reserved_ports import reserve_ports
 from http_client import Viewer
+from loadtest.load.nodes.program import flags_of
 from nginx.site import Site, cached_files
 from wait import PATIENCE_S, until
 
@@ -36,7 +37,9 @@ class RestartedNode:
         Yields the seconds from its start until it was ready, without the time in which it waited for a processor.
         """
         started_at = time.monotonic()
-        process = await asyncio.create_subprocess_exec(*(sys.executable, "-m", "edge", "run", *self._flags()))
+        process = await asyncio.create_subprocess_exec(
+            *(sys.executable, "-m", "edge", "run", *flags_of(self._settings))
+        )
         try:
             if self.site:
                 await self.site.start_nginx()
@@ -65,11 +68,6 @@ class RestartedNode:
         """Wait until another file is complete."""
         before = self.stored()
         await until(lambda: self.stored() > before)
-
-    def _flags(self):
-        return [
-            f"--{name.replace('_', '-').replace('--', '-')}={value}" for name, value in self._settings.items()
-        ]
 
     async def _is_ready(self):
         try:

@@ -22,6 +22,7 @@ from edge.nginx.launch import nginx_version
 from edge.nginx.modules import for_build
 from edge.nginx.workers.worker import Files, Worker, run_worker
 from http_client import Viewer
+from loadtest.load.nodes.program import flags_of
 from public.signing.signer import HOST
 from wait import PATIENCE_S, until
 
@@ -115,7 +116,7 @@ class Site:
     async def node_process(self):
         """Run a node in another process until the end of the context, then kill it with SIGKILL."""
         settings = {"gossip__bind": reserve_address(), "admin__bind": "127.0.0.1:0", **self.settings}
-        flags = [f"--{name.replace('_', '-').replace('--', '-')}={value}" for name, value in settings.items()]
+        flags = flags_of(settings)
         process = await asyncio.create_subprocess_exec(sys.executable, "-m", "edge", "run", *flags)
         try:
             async with asyncio.timeout(PATIENCE_S):

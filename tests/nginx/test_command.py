@@ -12,16 +12,13 @@ import aiohttp
 import pytest
 
 from cache.fake_origin import SEGMENT
+from loadtest.load.nodes.program import flags_of
 from needs import needs
 from nginx.tls import connect, create_site
 from programs import Process, run_edge
 from wait import PATIENCE_S, until
 
 DRAIN_S = 1
-
-
-def flags(settings):
-    return [f"--{name.replace('__', '-').replace('_', '-')}={value}" for name, value in settings.items()]
 
 
 async def cache_status(site):
@@ -34,7 +31,7 @@ async def cache_status(site):
 @needs("nginx")
 async def test_nginx_starts_reloads_and_drains(origin, http, authority, running, tmp_path, monkeypatch):
     site = create_site(authority, http, tmp_path / "pune", origin.url)
-    given = flags(site.settings | {"node__drain_s": DRAIN_S})
+    given = flags_of(site.settings | {"node__drain_s": DRAIN_S})
 
     async def serves_as(name):
         return (await cache_status(site)).startswith(f'"{name}"; hit')
@@ -106,7 +103,7 @@ async def test_mistakes_are_explained(tmp_path, monkeypatch, settings, message):
     monkeypatch.setattr("os.geteuid", lambda: 0)
     monkeypatch.setattr("edge.nginx.launch.nginx_version", lambda: "")
     result = await run_edge(
-        "nginx", *flags({"cache__backend": "nginx", "nginx__folder": tmp_path} | settings)
+        "nginx", *flags_of({"cache__backend": "nginx", "nginx__folder": tmp_path} | settings)
     )
     assert (result.exit_code, list(tmp_path.iterdir())) == (2, [])
     assert message in result.output

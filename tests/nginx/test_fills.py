@@ -24,6 +24,7 @@ from edge.nginx.folders import worker_of
 from edge.nginx.workers import pool
 from edge.nginx.workers.channel import Channel
 from edge.public.shedding import LoadShedder
+from loadtest.load.nodes.program import flags_of
 from needs import needs
 from nginx.conftest import MEDIA
 from nginx.site import (
@@ -406,10 +407,7 @@ async def test_a_disk_tier_that_cannot_be_used_stops_the_start(site, tmp_path):
     (tmp_path / "file").touch()
     site.settings["cache__disk_path"] = str(tmp_path / "file" / "disk")
     ports = {"gossip__bind": "127.0.0.1:0", "admin__bind": "127.0.0.1:0"}
-    flags = [
-        f"--{name.replace('__', '-').replace('_', '-')}={one}"
-        for name, one in (site.settings | ports).items()
-    ]
+    flags = flags_of(site.settings | ports)
     process = await asyncio.create_subprocess_exec(
         sys.executable, "-m", "edge", "run", *flags, stderr=subprocess.PIPE
     )

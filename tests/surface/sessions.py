@@ -24,11 +24,6 @@ SETTINGS = {
 }
 
 
-def flags_of(settings):
-    """Settings that are named `section__field`, as flags."""
-    return [f"--{name.replace('__', '-').replace('_', '-')}={value}" for name, value in settings.items()]
-
-
 def signed(path, subscriber, key="HS256"):
     """A path with a token for all of /paid/."""
     claims = {"exp": NEVER, "cdniv": 1, "cdniuc": claim_for_prefix(f"{AUTHORITY}/paid/"), "sub": subscriber}

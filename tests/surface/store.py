@@ -33,12 +33,13 @@ import wait
 from encoders.conftest import origins_of
 from encoders.packager import Packager, Viewer
 from kubernetes_api.fake_apiserver import FakeApiServer
+from loadtest.load.nodes.program import flags_of
 from public.signing.logins import LOGINS
 from surface.orders import KUBERNETES, durable_orders, order, orders_at
 from surface.origin import serve_origin
 from surface.processes import NOWHERE, ask, export, get, node, run, until_joined
 from surface.releases import LAST, STORED
-from surface.sessions import AUTHORITY, NEVER, SETTINGS, begin, flags_of, signed, with_other_tokens
+from surface.sessions import AUTHORITY, NEVER, SETTINGS, begin, signed, with_other_tokens
 
 PURGES = (
     {"url": "/vod/by-url.mp4"},

@@ -4,10 +4,11 @@ import time
 
 import pytest
 
+from loadtest.load.nodes.program import flags_of
 from public.signing.logins import Akamai
 from surface.orders import order
 from surface.processes import get, node, until, until_joined
-from surface.sessions import SETTINGS, begin, flags_of, plays, without_route
+from surface.sessions import SETTINGS, begin, plays, without_route
 
 pytestmark = [pytest.mark.integration, pytest.mark.nightly]
 

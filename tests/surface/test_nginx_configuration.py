@@ -6,6 +6,7 @@ from cache.fake_origin import SEGMENT
 from cache.large_files import FILM, MIB, LargeFile
 from conformance.paid import LIVE, USA, get, paid_settings, segment_for
 from edge.config import TOKEN_FIELD
+from loadtest.load.nodes.program import flags_of
 from needs import needs
 from nginx.site import Site, backend
 from public.signing.signer import Signer
@@ -32,9 +33,7 @@ async def test_nginx_serves_stores_and_refuses_until_its_reload_and_after_it(
     signer = Signer(tmp_path)
     settings = paid_settings(tmp_path, origin, signer, SERVICES) | {"log__access_path": str(tmp_path / "log")}
     site = Site(tmp_path / "shared", origin.url, http, **settings)
-    flags = [
-        f"--{name.replace('__', '-').replace('_', '-')}={value}" for name, value in site.settings.items()
-    ]
+    flags = flags_of(site.settings)
     origin.on(FILM, LargeFile(9 * MIB))
     origin.serve("/live/v240/8.m4s", b"next", {"Cache-Control": "max-age=600"})
     try:

@@ -4,10 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from loadtest.load.nodes.program import flags_of
 from needs import needs
 from surface.orders import durable_orders, order, orders_at
 from surface.processes import ROOT, ask, get, node, until, until_joined
-from surface.sessions import SETTINGS, begin, flags_of, follow, forgeries, plays, signed, without_route
+from surface.sessions import SETTINGS, begin, follow, forgeries, plays, signed, without_route
 
 pytestmark = pytest.mark.integration
 

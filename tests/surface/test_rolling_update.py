@@ -13,11 +13,12 @@ import pytest
 from dns_server.queries import DOMAIN, query, texts
 from edge.demo.reserved_ports import reserve_port, reserve_ports
 from leaks.catalogue import steering_server
+from loadtest.load.nodes.program import flags_of
 from needs import needs
 from programs import Process
 from surface.orders import order
 from surface.processes import ROOT, get, node, until, until_joined
-from surface.sessions import SETTINGS, flags_of, signed
+from surface.sessions import SETTINGS, signed
 
 pytestmark = [pytest.mark.integration, pytest.mark.nightly(but="nginx"), needs("haproxy", "nginx")]
 

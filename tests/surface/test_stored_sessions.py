@@ -7,11 +7,12 @@ import time
 import pytest
 
 from http_client import Viewer
+from loadtest.load.nodes.program import flags_of
 from needs import needs
 from surface.origin import PLAYLISTS
 from surface.processes import get, node, until, until_joined
 from surface.releases import LAST, read_stored, with_stored
-from surface.sessions import SETTINGS, flags_of, forgeries, plays, without_route
+from surface.sessions import SETTINGS, forgeries, plays, without_route
 from wait import PATIENCE_S
 
 pytestmark = pytest.mark.parametrize("release", with_stored("sessions.json"))

@@ -10,7 +10,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
@@ -52,7 +52,7 @@ from loadtest.checks.comparison.topology import (
 )
 from loadtest.load.nodes import network
 from loadtest.load.nodes.network import Host, Network, run_network
-from loadtest.load.nodes.program import Program
+from loadtest.load.nodes.program import Program, flags_of
 
 # From `make tools`. Over HTTP/2, HAProxy 2.6 lets a viewer wait for the rest of a response that a cache has cut.
 _HAPROXY = "haproxy3"
@@ -272,7 +272,7 @@ class Deployment:
             settings = node_settings(host, zone, self._ladder, self._folder, self.trouble)
             settings |= self._system.edge_settings
             config = render(load(Source.flags(settings), Source.environment(os.environ)))
-            self._start_edge(host, "run", *_flags(settings))
+            self._start_edge(host, "run", *flags_of(settings))
         file = self._write(f"{host.name}.nginx.conf", config)
         self.start(host, "nginx", "nginx", "-e", "stderr", "-p", str(folder), "-c", file)
 
@@ -326,7 +326,3 @@ class Deployment:
                     return response.read() if response.status == 200 else b""
             except OSError, http.client.HTTPException:
                 return b""
-
-
-def _flags(settings: Mapping[str, str]) -> list[str]:
-    return [f"--{name.replace('.', '-').replace('_', '-')}={value}" for name, value in settings.items()]

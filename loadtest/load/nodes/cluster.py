@@ -18,7 +18,7 @@ from edge.demo.processes import edge_command
 from edge.demo.reserved_ports import reserve_port, reserve_ports
 from edge.model import ConfigError
 from edge.nginx.config import render
-from loadtest.load.nodes.program import Program
+from loadtest.load.nodes.program import Program, flags_of
 
 BACKENDS = ("embedded", "nginx")
 NODES_MAX = 200
@@ -187,8 +187,7 @@ def _run_node(values: Mapping[str, str], folder: Path, stack: ExitStack) -> Node
     programs = []
     if values.get("cache.backend") == "nginx":
         programs.append(stack.enter_context(run_nginx(render(load(Source.flags(values))), folder)))
-    flags = [f"--{name.replace('.', '-').replace('_', '-')}={value}" for name, value in values.items()]
-    command = edge_command("run", *flags)
+    command = edge_command("run", *flags_of(values))
     programs.append(stack.enter_context(Program(*command)))
     scheme = "https" if values.get("public.tls_cert_file") else "http"
     public_url, admin_url = f"{scheme}://{values['public.bind']}", f"http://{values['admin.bind']}"

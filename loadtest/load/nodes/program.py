@@ -3,9 +3,11 @@
 import contextlib
 import multiprocessing
 import os
+import re
 import signal
 import subprocess
 import threading
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Self
 
@@ -85,6 +87,11 @@ class Program:
                 stderr=log or subprocess.DEVNULL,
                 start_new_session=True,  # Ctrl-C reaches only this process, and signals reach grandchildren
             )
+
+
+def flags_of(settings: Mapping[str, object]) -> list[str]:
+    """Settings as flags of `edge`. A name may be written as `node.drain_s`, `node__drain_s` or `node_drain_s`."""
+    return [f"--{re.sub('[._]+', '-', name)}={value}" for name, value in settings.items()]
 
 
 def exit_with_parent() -> None:

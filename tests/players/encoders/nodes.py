@@ -10,7 +10,7 @@ from functools import partial
 from cluster import Cluster, reserve_address
 from edge.config.cache import DEFAULT_ORIGIN
 from http_client import fetch
-from loadtest.load.nodes.program import Program
+from loadtest.load.nodes.program import Program, flags_of
 from needs import CHROMIUM
 from players.encoders.aligned import run_origin
 from players.failover.viewers import open_browser
@@ -37,8 +37,7 @@ async def run_nodes(folder, http, origins, per_zone, **settings):
             own = settings | {"node_zone": name.partition("-")[0], "gossip_bind": gossip[name]}
             if settings.get("cache_backend") == "nginx":
                 own |= _nginx_settings(folder / name)
-                flags = [f"--{key.replace('_', '-')}={value}" for key, value in own.items()]
-                command = (sys.executable, "-m", "edge", "nginx", f"--node-name={name}", *flags)
+                command = (sys.executable, "-m", "edge", "nginx", f"--node-name={name}", *flags_of(own))
                 stack.enter_context(Program(*command, log=folder / f"{name}.nginx.log"))
             await cluster.start_node(name, **own)
 

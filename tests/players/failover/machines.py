@@ -15,7 +15,7 @@ from aiohttp import web
 from certificates import Authority
 from edge.demo.processes import edge_command
 from loadtest.load.nodes.network import Host, run_network
-from loadtest.load.nodes.program import Program
+from loadtest.load.nodes.program import Program, flags_of
 from players.failover.origin import LiveOrigin
 from programs import output_of, run_edge
 from wait import PATIENCE_S, until
@@ -76,7 +76,7 @@ class DataCentre:
         self.nodes += machines
         for machine in machines:
             values = self._node_settings(machine) | settings
-            flags = [f"--{name.replace('_', '-')}={value}" for name, value in values.items()]
+            flags = flags_of(values)
             if values.get("cache_backend") == "nginx":
                 folder = self.folder / machine.name
                 flags += [f"--nginx-folder={folder}", "--nginx-user=root", "--nginx-workers=1"]
