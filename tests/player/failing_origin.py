@@ -4,7 +4,7 @@ import asyncio
 import time
 from itertools import pairwise
 
-from live_origin import LiveOrigin
+from player.live_origin import LiveOrigin
 
 AUDIO = '#EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID="{0}",NAME="a",URI="{1}/audio/a.m3u8"\n'
 VARIANT = '#EXT-X-STREAM-INF:BANDWIDTH=8000,AUDIO="{0}"{2}\n{1}/low/a.m3u8\n'

@@ -8,9 +8,9 @@ from urllib.parse import quote
 import pytest
 from aiohttp import web
 
-from live_origin import MAIN
 from player.failing_origin import serve_copies
-from viewers import watching
+from player.live_origin import MAIN
+from player.viewers import watching
 
 
 @pytest.fixture

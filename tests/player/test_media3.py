@@ -8,9 +8,9 @@ from functools import partial
 import pytest
 from aiohttp import web
 
-import viewers
 from edge.playlists.steered_hls import Pathway, SteeringInfo
 from edge.playlists.steered_mpd import add_mpd_steering
+from player import viewers
 from player.failing_origin import serve_copies
 
 watching = partial(viewers.watching, player="Media3")

@@ -7,7 +7,7 @@ import pytest
 from aiohttp import web
 
 from cache.fake_origin import PretendOrigin
-from viewers import watching
+from player.viewers import watching
 
 MAIN = """#EXTM3U
 #EXT-X-MEDIA:TYPE=AUDIO,GROUP-ID="a",NAME="a",URI="a/list.m3u8"

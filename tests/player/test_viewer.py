@@ -11,11 +11,11 @@ from aiohttp import web
 from certificates import Authority
 from edge.model import ConfigError
 from edge.player.access import Access
-from live_origin import MAIN, LiveOrigin
 from loadtest.load.drive.run import Setting
 from loadtest.load.drive.trial import Trial, try_streams, wait_for_recovery
 from loadtest.load.scenario.load import steady
-from viewers import watching
+from player.live_origin import MAIN, LiveOrigin
+from player.viewers import watching
 from wait import until
 
 MPD = """<MPD type="dynamic" availabilityStartTime="{}" minimumUpdatePeriod="PT4S" timeShiftBufferDepth="PT20S">

@@ -19,12 +19,12 @@ from conformance.zone import started_zone
 from edge.player import load_policy
 from live_demo.browser import wait_for
 from needs import CHROMIUM, needs
+from player.viewers import watching
 from players import streams
 from players.browser import start_player
 from players.encoder import SEGMENT_S, Encoder
 from players.mediamtx import PLAYLIST
 from public.signing.signer import Signer
-from viewers import watching
 from wait import until
 
 pytestmark = needs("ffmpeg", "npm")

@@ -7,7 +7,7 @@ from aiohttp.test_utils import TestServer
 
 from loadtest.checks.comparison.low_latency_origin import LowLatencyOrigin
 from loadtest.checks.comparison.topology import STREAM_PATH
-from viewers import watching
+from player.viewers import watching
 
 
 async def test_a_viewer_plays_parts_close_to_the_live_edge():

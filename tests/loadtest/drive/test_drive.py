@@ -13,12 +13,12 @@ import pytest
 from click.testing import CliRunner
 
 from edge.model import ConfigError
-from live_origin import LiveOrigin
 from loadtest.load.drive.command import drive_command
 from loadtest.load.drive.coordination import Start
 from loadtest.load.drive.faults import skipped_faults
 from loadtest.load.drive.run import Setting, drive
 from loadtest.load.scenario.load import load, steady
+from player.live_origin import LiveOrigin
 from wait import PATIENCE_S
 
 ROOT = Path(__file__).resolve().parents[3]
