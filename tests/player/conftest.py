@@ -1,11 +1,11 @@
 import pytest
 
-from player.failing_origin import FailingOrigin
+from player.live_origin import LiveOrigin
 
 
 @pytest.fixture
 async def origins():
-    both = FailingOrigin(), FailingOrigin()
+    both = LiveOrigin(), LiveOrigin()
     for one in both:
         await one.start()
     yield both

@@ -8,8 +8,7 @@ from urllib.parse import quote
 import pytest
 from aiohttp import web
 
-from player.failing_origin import serve_copies
-from player.live_origin import MAIN
+from player.live_origin import MAIN, serve_copies
 from player.viewers import watching
 
 

@@ -11,7 +11,7 @@ from aiohttp import web
 from edge.playlists.steered_hls import Pathway, SteeringInfo
 from edge.playlists.steered_mpd import add_mpd_steering
 from player import viewers
-from player.failing_origin import serve_copies
+from player.live_origin import serve_copies
 
 watching = partial(viewers.watching, player="Media3")
 MPD = b"""<MPD type="dynamic" availabilityStartTime="2026-01-01T00:00:00Z" minimumUpdatePeriod="PT2S"><Period>%b
