@@ -1,4 +1,8 @@
-"""A model of viewers on shared links, who follow the steps of real planners. Time passes in seconds."""
+"""A model of viewers on shared links, who follow the steps of real planners. Time passes in seconds.
+
+Each viewer is simulated, and takes a new bitrate at once, so that tests can check the planners' exact steps and times.
+`loadtest.simulations.bad_paths` answers another question: how full the zones get in a match of millions.
+"""
 
 import math
 import random
