@@ -20,7 +20,7 @@ NODES = 12
 DAY_S = 86_400
 
 
-class Cluster(World):
+class WorldWithBackup(World):
     """Nodes that know each other, and have a second network."""
 
     def __init__(self, config=None, *, backup=True):
@@ -62,7 +62,7 @@ def partition(host):
 
 @pytest.mark.parametrize("backup", [True, False])
 def test_purge_crosses_a_partition_only_on_the_backup_path(backup):
-    cluster = Cluster(backup=backup)
+    cluster = WorldWithBackup(backup=backup)
     first, second = cluster.split()
     event = cluster.create(first[0], "prefix:/live/")
     seconds = cluster.time_until_known(event, second, 10)
@@ -70,7 +70,7 @@ def test_purge_crosses_a_partition_only_on_the_backup_path(backup):
 
 
 def test_partition_stays_declared_and_acknowledgements_cross_it():
-    cluster = Cluster()
+    cluster = WorldWithBackup()
     first, second = cluster.split()
     idents = [partition(host).ident for host in first + second]
     event = cluster.create(first[0], "prefix:/live/")
@@ -91,7 +91,7 @@ def test_partition_stays_declared_and_acknowledgements_cross_it():
 
 @pytest.mark.nightly
 def test_budget_limits_the_bytes_and_new_events_still_arrive():
-    cluster = Cluster(GossipConfig(backup_kbps=8))
+    cluster = WorldWithBackup(GossipConfig(backup_kbps=8))
     first, second = cluster.split()
     start, counters = cluster.now, [host.node.counters for host in first]
     before = [one.backup_bytes_sent for one in counters]
@@ -106,7 +106,7 @@ def test_budget_limits_the_bytes_and_new_events_still_arrive():
 
 
 def test_claims_and_invalid_datagrams_are_ignored():
-    cluster = Cluster()
+    cluster = WorldWithBackup()
     first, second = cluster.split()
     node, lost, now = first[0].node, second[0].node.member, first[0].local_time(cluster.now)
     version, received = node.view().version, node.counters.backup_received
@@ -122,7 +122,7 @@ def test_claims_and_invalid_datagrams_are_ignored():
 
 
 def test_single_isolated_node_exchanges_events_though_the_others_see_no_partition():
-    cluster = Cluster()
+    cluster = WorldWithBackup()
     isolated, *others = cluster.running()
     cluster.network.blocked = lambda source, target: isolated.address in (source, target)
     cluster.run(20)
@@ -133,7 +133,7 @@ def test_single_isolated_node_exchanges_events_though_the_others_see_no_partitio
 
 
 def test_purges_are_copied_for_the_other_side_and_leave_room_for_settings():
-    cluster = Cluster(GossipConfig(events_max=320))
+    cluster = WorldWithBackup(GossipConfig(events_max=320))
     for host in cluster.running():
         host.node.start_purges(
             SavedPurges([], [], 0), host.local_time(cluster.now), catch_up=False, had_peers=False

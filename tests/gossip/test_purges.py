@@ -18,7 +18,7 @@ SEED = Address("10.0.0.1", 7700)
 NOTHING = SavedPurges([], [], 0)
 
 
-class Cluster(Network):
+class PurgingNetwork(Network):
     """Nodes whose applications apply purges at once, and note them."""
 
     def __post_init__(self):
@@ -64,7 +64,7 @@ def paths(count):
 
 
 def test_purge_reaches_all_nodes_at_once_and_is_acknowledged():
-    cluster = Cluster().add_all(12)
+    cluster = PurgingNetwork().add_all(12)
     entry = cluster.purge("7", "/a")
     assert cluster.run_until(lambda: cluster.have(1)) < 0.5
     assert cluster.run_until(lambda: len(cluster.nodes["7"].purge_reached(entry)[0]) == 12) < 1
@@ -74,7 +74,7 @@ def test_purge_reaches_all_nodes_at_once_and_is_acknowledged():
 
 @pytest.mark.parametrize("loss", [0.0, 0.25])
 def test_batches_and_long_urls_arrive_once_and_in_order(loss):
-    cluster = Cluster().add_all(3)
+    cluster = PurgingNetwork().add_all(3)
     cluster.loss, wanted = loss, ["/" + 4095 * "x", *paths(1500), "/" + 3000 * '"']
     cluster.purge("2", *wanted)
     cluster.run_until(lambda: cluster.have(len(wanted)), within_s=20)
@@ -84,7 +84,7 @@ def test_batches_and_long_urls_arrive_once_and_in_order(loss):
 
 @pytest.mark.parametrize("ahead_s", [-10 * 86_400.0, 10 * 86_400.0])
 def test_purges_do_not_depend_on_clocks(ahead_s):
-    cluster = Cluster()
+    cluster = PurgingNetwork()
     cluster.add("1", ahead_s=GENERATION)
     cluster.add("2", ahead_s=GENERATION + ahead_s)
     cluster.run_until(cluster.all_joined)
@@ -94,7 +94,7 @@ def test_purges_do_not_depend_on_clocks(ahead_s):
 
 
 def test_purges_differ_although_the_clock_repeats_a_millisecond():
-    cluster = Cluster().add_all(1)
+    cluster = PurgingNetwork().add_all(1)
     node = cluster.nodes["1"]
     first = cluster.purge("1", "/a")
     node.set_wall_offset(100.0, cluster.now)
@@ -103,7 +103,7 @@ def test_purges_differ_although_the_clock_repeats_a_millisecond():
 
 
 def test_node_catches_up_from_a_peer_that_has_restarted_too():
-    cluster = Cluster().add_all(2)
+    cluster = PurgingNetwork().add_all(2)
     cluster.purge("1", "/before")
     cluster.run_until(lambda: cluster.have(1))
     away = cluster.stop("2")
@@ -116,7 +116,7 @@ def test_node_catches_up_from_a_peer_that_has_restarted_too():
 
 
 def test_node_catches_up_while_purges_keep_coming():
-    cluster = Cluster().add_all(2)
+    cluster = PurgingNetwork().add_all(2)
     away = cluster.stop("2")
     cluster.purge("1", *paths(300))
     returned = cluster.add("2", away, catch_up=True)
@@ -127,7 +127,7 @@ def test_node_catches_up_while_purges_keep_coming():
 
 
 def test_node_revalidates_everything_if_missed_purges_are_no_longer_kept():
-    cluster = Cluster().add_all(2)
+    cluster = PurgingNetwork().add_all(2)
     away = cluster.stop("2")
     cluster.nodes["1"].purges.streams.records_max = 2
     cluster.purge("1", *paths(5))
@@ -138,7 +138,7 @@ def test_node_revalidates_everything_if_missed_purges_are_no_longer_kept():
 
 
 def test_node_that_finds_no_peer_revalidates_softly():
-    cluster = Cluster()
+    cluster = PurgingNetwork()
     alone = cluster.add("2", catch_up=True)
     assert cluster.run_until(lambda: alone.caught_up_at is not None) == pytest.approx(3, abs=0.1)
     cluster.run(0.1)
@@ -146,7 +146,7 @@ def test_node_that_finds_no_peer_revalidates_softly():
 
 
 def test_purges_that_were_stored_but_not_applied_are_handed_out_again():
-    cluster = Cluster().add_all(1)
+    cluster = PurgingNetwork().add_all(1)
     cluster.purge("1", "/a", "/b")
     cluster.add("1", cluster.stop("1")._replace(applied=1))
     cluster.run(0.1)
@@ -155,7 +155,7 @@ def test_purges_that_were_stored_but_not_applied_are_handed_out_again():
 
 def test_streams_of_many_processes_are_fetched_page_by_page_and_bounded(monkeypatch):
     monkeypatch.setattr(state, "STREAMS_MAX", 30)
-    cluster = Cluster().add_all(2)
+    cluster = PurgingNetwork().add_all(2)
     away = cluster.stop("2")
     for number in range(40):
         cluster.seed += 1  # for the id of the stream
@@ -170,7 +170,7 @@ def test_streams_of_many_processes_are_fetched_page_by_page_and_bounded(monkeypa
 
 def test_node_refuses_purges_while_too_many_wait_for_its_application(monkeypatch):
     monkeypatch.setattr(module, "PENDING_MAX", 10)
-    cluster = Cluster().add_all(1)
+    cluster = PurgingNetwork().add_all(1)
     cluster.purge("1", *paths(10))
     with pytest.raises(EventRejectedError, match="10 purges wait"):
         cluster.purge("1", "/a")

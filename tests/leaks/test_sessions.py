@@ -46,7 +46,7 @@ async def serve_match(request):
     return web.Response(text=text, headers={"Cache-Control": f"max-age={600 if text == 'media' else 1}"})
 
 
-class Cluster:
+class NodesWithLogin:
     """Two nodes, and the login service."""
 
     def __init__(self, http, folder):
@@ -126,7 +126,7 @@ async def start(request, origin, running, http, tmp_path):
     async with AsyncExitStack() as stack:
 
         async def start(routing=ROUTINGS[0], session_s=SESSION_S, more=""):
-            cluster, proxy = Cluster(http, tmp_path), SpreadingProxy(http, "")
+            cluster, proxy = NodesWithLogin(http, tmp_path), SpreadingProxy(http, "")
             settings = {
                 "cache__origin": origin.url,
                 "cache__services_file": cluster.write_services(session_s, more),

@@ -34,7 +34,7 @@ _HIT_OR_MISS = {"cache", "line cache", "header Age", "header Cache-Status"}
 _FILM = LargeFile(FILM_BYTES)
 
 
-class Origin:
+class RowObjects:
     """Has the objects of all rows. Those in `changed` folders have a second version."""
 
     def __init__(self):
@@ -71,7 +71,7 @@ class Observer:
 
     def __init__(self, backend, folder, origin, signer, logins, monkeypatch):
         self.backend, self._folder, self._volume = backend, folder, folder / "volume"
-        self._origin, self._objects = origin, Origin()
+        self._origin, self._objects = origin, RowObjects()
         self._running, self._counted = Running(origin.url), Counter()
         self._serves_from = 0.0  # after a restart
         everything = claim_for_prefix(f"{HOST}/")

@@ -23,7 +23,7 @@ _REQUEST_MAX_S = 0.5  # on their longer paths, the others may then reach the tim
 
 @asynccontextmanager
 async def control_at(browser, origin_url):
-    """Yields a page in which hls.js plays from a `LiveOrigin`.
+    """Yields a page in which hls.js plays from a `PlayableOrigin`.
 
     Fails at the end if its buffer has run empty. After another failure, it also says if its requests were slow.
     """

@@ -29,7 +29,7 @@ _VIEWERS_FIRST, _VIEWERS_LAST = 40, 240
 _RESTART_S = 2.0  # how long a restarted node is away
 
 
-class LiveOrigin:
+class FlashCrowdOrigin:
     """Publishes segments by the clock, and counts the requests for each; `on_segment` gets path and `CDN-Loop`."""
 
     def __init__(self) -> None:
@@ -192,9 +192,9 @@ async def _restart(node: Node) -> None:
 
 
 @asynccontextmanager
-async def _nodes_and_origin() -> AsyncIterator[tuple[Sequence[Node], LiveOrigin]]:
+async def _nodes_and_origin() -> AsyncIterator[tuple[Sequence[Node], FlashCrowdOrigin]]:
     async with AsyncExitStack() as stack:
-        origin = LiveOrigin()
+        origin = FlashCrowdOrigin()
         runner = web.ServerRunner(web.Server(origin.handle, access_log=None))
         await runner.setup()
         stack.push_async_callback(runner.cleanup)
@@ -205,7 +205,7 @@ async def _nodes_and_origin() -> AsyncIterator[tuple[Sequence[Node], LiveOrigin]
         yield nodes, origin
 
 
-async def _measure(nodes: Sequence[Node], origin: LiveOrigin) -> OriginRequests:
+async def _measure(nodes: Sequence[Node], origin: FlashCrowdOrigin) -> OriginRequests:
     first = origin.newest + 1
     async with http_client() as session:
         viewers = _Viewers(nodes, session)

@@ -10,7 +10,7 @@ from typing import Any
 import aiohttp
 
 from loadtest.load.nodes.client import post
-from loadtest.load.nodes.cluster import Cluster
+from loadtest.load.nodes.cluster import LoopbackCluster
 
 _PURGE_EVERY_S, _EVENT_EVERY_S, _KILL_EVERY_S, _OVERRIDE_EVERY_S = 4.0, 5.0, 180.0, 240.0
 _WARM_UP_EVERY_S = 0.15  # so that logs of purges and admin requests are full after the warm-up
@@ -24,7 +24,7 @@ _SEGMENTS = 10_000
 class Disturbances:
     """Disturbs a cluster; its last node is the `victim` that dies. Counts accepted and refused admin requests."""
 
-    def __init__(self, cluster: Cluster, session: aiohttp.ClientSession, rng: random.Random) -> None:
+    def __init__(self, cluster: LoopbackCluster, session: aiohttp.ClientSession, rng: random.Random) -> None:
         self.victim = cluster.nodes[-1]
         self.done: Counter[str] = Counter()
         self.refused: Counter[str] = Counter()

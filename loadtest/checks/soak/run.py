@@ -20,7 +20,7 @@ from loadtest.checks.soak.disturbances import Disturbances
 from loadtest.checks.soak.sampler import SAMPLES_FILE, Sampler
 from loadtest.checks.soak.verdict import RISE_BYTES_MAX, RISE_FILES_MAX, RISE_SHARE_MAX, judge, warm_up_s
 from loadtest.load.nodes.client import http_client, wait_until_joined
-from loadtest.load.nodes.cluster import SPARE_CAPACITY, Cluster, run_cluster
+from loadtest.load.nodes.cluster import SPARE_CAPACITY, LoopbackCluster, run_cluster
 
 _CACHE_SETTINGS = {  # small, so that both tiers are full within the warm-up
     "cache.memory_bytes": str(4 << 20),
@@ -68,7 +68,7 @@ async def soak(setting: Setting, stop: asyncio.Event, on_sample: OnSample) -> di
 
 
 async def _observe(
-    setting: Setting, cluster: Cluster, stop: asyncio.Event, on_sample: OnSample
+    setting: Setting, cluster: LoopbackCluster, stop: asyncio.Event, on_sample: OnSample
 ) -> dict[str, Any]:
     viewer_settings = ViewerSettings(
         nodes=tuple((one.zone, one.public_url) for one in cluster.nodes),

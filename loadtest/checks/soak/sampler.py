@@ -9,7 +9,7 @@ import psutil
 from prometheus_client.parser import text_string_to_metric_families
 
 from loadtest.checks.soak.verdict import Sample
-from loadtest.load.nodes.cluster import Cluster
+from loadtest.load.nodes.cluster import LoopbackCluster
 
 SAMPLES_FILE = "samples.csv"
 _METRICS = (  # that could explain more memory
@@ -36,7 +36,7 @@ class Sampler:
         with file.open("w", newline="") as opened:
             csv.writer(opened).writerow(_COLUMNS)
 
-    async def sample(self, cluster: Cluster, session: aiohttp.ClientSession) -> None:
+    async def sample(self, cluster: LoopbackCluster, session: aiohttp.ClientSession) -> None:
         """Take a sample of each process of a cluster."""
         for node in cluster.nodes:
             self.add(node.name, node.process.pid, await self._metrics(session, node.admin_url))

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 import aiohttp
 
 from loadtest.load.nodes.client import http_client, post
-from loadtest.load.nodes.cluster import Cluster, Node
+from loadtest.load.nodes.cluster import LoopbackCluster, Node
 from loadtest.load.scenario.faults import Fault, NodeKill, OriginOutage, Override, PurgeStorm, RollingUpdate
 
 GRACE_S = 5.0  # after a fault, in which failed requests count as its consequence
@@ -37,7 +37,7 @@ def kind_of(fault: Fault) -> str:
     return str(fault.__struct_config__.tag)
 
 
-def skipped_faults(faults: tuple[Fault, ...], cluster: Cluster | None) -> dict[int, str]:
+def skipped_faults(faults: tuple[Fault, ...], cluster: LoopbackCluster | None) -> dict[int, str]:
     """Faults that cannot be caused, by their index in the scenario, and why."""
     skipped = {}
     for index, fault in enumerate(faults):
@@ -54,7 +54,7 @@ def skipped_faults(faults: tuple[Fault, ...], cluster: Cluster | None) -> dict[i
 class FaultInjector:
     """Causes faults at local nodes; `speed` shortens the match, but not the time in which nodes drain and start."""
 
-    cluster: Cluster
+    cluster: LoopbackCluster
     speed: float
     caused: list[CausedFault] = field(default_factory=list)
 

@@ -23,7 +23,14 @@ from loadtest.load.drive.worker import WorkerSettings
 from loadtest.load.drive.worker_pool import WorkerPool
 from loadtest.load.nodes.cdn import measure_mbps, run_mock_cdn
 from loadtest.load.nodes.client import wait_until_joined, wait_until_served
-from loadtest.load.nodes.cluster import DRAIN_MAX_S, DRAIN_S, SPARE_CAPACITY, Cluster, run_cluster, run_origin
+from loadtest.load.nodes.cluster import (
+    DRAIN_MAX_S,
+    DRAIN_S,
+    SPARE_CAPACITY,
+    LoopbackCluster,
+    run_cluster,
+    run_origin,
+)
 from loadtest.load.scenario.audience import cities_of
 from loadtest.load.scenario.faults import RollingUpdate
 from loadtest.load.scenario.schema import Scenario
@@ -106,7 +113,7 @@ async def drive(
 
 async def _drive(
     setting: Setting,
-    cluster: Cluster | None,
+    cluster: LoopbackCluster | None,
     on_second: OnSecond,
     coordinated: Coordinated | None,
 ) -> dict[str, Any]:
@@ -152,7 +159,7 @@ async def _drive(
     return report.complete(_describe(setting, cluster, injector, skipped) | sums)
 
 
-async def _wait_for_cluster(cluster: Cluster, path: str) -> None:
+async def _wait_for_cluster(cluster: LoopbackCluster, path: str) -> None:
     """Wait until all nodes know each other, and serve the stream."""
     try:
         await wait_until_joined(cluster.nodes)
@@ -165,7 +172,7 @@ async def _wait_for_cluster(cluster: Cluster, path: str) -> None:
 
 
 def _worker_settings(
-    setting: Setting, demand: Demand, cluster: Cluster | None, number: int
+    setting: Setting, demand: Demand, cluster: LoopbackCluster | None, number: int
 ) -> WorkerSettings:
     entries = [one.public_url for one in cluster.nodes] if cluster else setting.urls
     return WorkerSettings(
@@ -185,7 +192,7 @@ def _worker_settings(
 
 
 def _describe(
-    setting: Setting, cluster: Cluster | None, injector: FaultInjector | None, skipped: dict[int, str]
+    setting: Setting, cluster: LoopbackCluster | None, injector: FaultInjector | None, skipped: dict[int, str]
 ) -> dict[str, Any]:
     """The settings and the faults, as the report has them."""
     scenario = setting.scenario

@@ -64,7 +64,7 @@ class Node:
             one.restart()
 
 
-class Origin(NamedTuple):
+class OriginProcess(NamedTuple):
     """A running origin with a live stream."""
 
     url: str
@@ -72,7 +72,7 @@ class Origin(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Cluster:
+class LoopbackCluster:
     """Nodes named after cities, and the origin of their live stream."""
 
     origin: Program
@@ -91,9 +91,9 @@ def run_cluster(
     count: int,
     capacity: float,
     settings: Mapping[str, str] | None = None,
-    origin: Origin | None = None,
+    origin: OriginProcess | None = None,
     cities: Sequence[City] = CITIES,
-) -> Iterator[Cluster]:
+) -> Iterator[LoopbackCluster]:
     """Run `count` nodes that have capacity for so many viewers together; `settings` are those of all nodes.
 
     Cities have capacity in proportion to their shares of the viewers. Without `origin`, one is started.
@@ -109,16 +109,16 @@ def run_cluster(
             for number in range(count)
         ]
         shares = {one.name: one.share for one in cities}
-        yield Cluster(origin.program, stack.enter_context(run_nodes(origin.url, each)), shares)
+        yield LoopbackCluster(origin.program, stack.enter_context(run_nodes(origin.url, each)), shares)
 
 
 @contextmanager
-def run_origin() -> Iterator[Origin]:
+def run_origin() -> Iterator[OriginProcess]:
     """Run `edge origin`."""
     port = reserve_port()
     command = edge_command("origin", "--bind", f"127.0.0.1:{port}")
     with Program(*command) as program:
-        yield Origin(f"http://127.0.0.1:{port}", program)
+        yield OriginProcess(f"http://127.0.0.1:{port}", program)
 
 
 @contextmanager

@@ -13,7 +13,7 @@ from loadtest.simulations.gossip.world import EPOCH_S, World
 EVENTS = 5000
 
 
-class Cluster:
+class NodesWithEvents:
     """Nodes that know each other and have the same events; `joining` are further hosts."""
 
     def __init__(self, nodes=5, joining=1, events=EVENTS, icmp_errors=False, seed=1):
@@ -58,7 +58,7 @@ def total(hosts, counter):
 
 @pytest.mark.parametrize(("loss", "synced_s"), [(0.0, 0.5), (0.25, 10)])
 def test_new_node_fetches_all_events(loss, synced_s):
-    cluster = Cluster()
+    cluster = NodesWithEvents()
     cluster.world.run(1)
     cluster.world.network.quality = LinkQuality(loss=loss)
     cluster.join()
@@ -69,7 +69,7 @@ def test_new_node_fetches_all_events(loss, synced_s):
 
 @pytest.mark.parametrize("icmp_errors", [True, False])
 def test_another_server_replaces_one_that_crashes(icmp_errors):
-    cluster, crashed = Cluster(icmp_errors=icmp_errors), []
+    cluster, crashed = NodesWithEvents(icmp_errors=icmp_errors), []
     world, [new] = cluster.world, cluster.joining
 
     def crash_server(_):
@@ -85,7 +85,7 @@ def test_another_server_replaces_one_that_crashes(icmp_errors):
 
 
 def test_interrupted_sync_is_repeated():
-    cluster, blocked = Cluster(), []
+    cluster, blocked = NodesWithEvents(), []
     cluster.world.network.blocked = lambda source, target: bool({source, target} & {*blocked})
     cluster.on_first_frame(lambda new: blocked.append(new.address))
     cluster.join()
@@ -96,7 +96,7 @@ def test_interrupted_sync_is_repeated():
 
 
 def test_paused_node_continues_later():
-    cluster = Cluster()
+    cluster = NodesWithEvents()
     world = cluster.world
 
     def pause(new):
@@ -112,7 +112,7 @@ def test_many_new_nodes_choose_different_servers():
     """In three runs, forty nodes join twelve through three seeds."""
     served = Counter()
     for seed in range(3):
-        cluster = Cluster(nodes=12, joining=40, events=300, seed=seed)
+        cluster = NodesWithEvents(nodes=12, joining=40, events=300, seed=seed)
         cluster.world.run(12)  # old nodes serve only after some time
         cluster.join()
         assert cluster.synced_s(10) < 2

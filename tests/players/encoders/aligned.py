@@ -7,10 +7,10 @@ from aiohttp import web
 
 from cluster import reserve_address
 from edge.demo.origin import playlist
-from players.failover.origin import LIBRARY, LiveOrigin
+from players.failover.origin import LIBRARY, PlayableOrigin
 
 
-class FreezingOrigin(LiveOrigin):
+class FreezingOrigin(PlayableOrigin):
     """A frozen stream has its last playlists, and 404 for later segments. One that is gone has 404 for everything."""
 
     def __init__(self):

@@ -20,7 +20,7 @@ ZONES = ("pune", "mumbai")
 
 
 @asynccontextmanager
-async def run_nodes(folder, http, origins, per_zone, **settings):
+async def run_two_zones(folder, http, origins, per_zone, **settings):
     """Yields a `Cluster` whose nodes are ready. `origins` are the URLs of primary and backup."""
     cluster = Cluster(folder, http)
     names = [f"{zone}-{number + 1}" for number in range(per_zone) for zone in ZONES]

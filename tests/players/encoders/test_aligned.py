@@ -12,7 +12,7 @@ import pytest
 from needs import CHROMIUM, needs
 from players.encoders.aligned import run_origin
 from players.encoders.new_viewer import StartError, load, newest_media
-from players.encoders.nodes import ZONES, moved_streams, run_browser, run_nodes
+from players.encoders.nodes import ZONES, moved_streams, run_browser, run_two_zones
 from players.failover.origin import SEGMENT_S
 from players.failover.watching import PLAYLISTS, Report, wait_until_steady
 from wait import until
@@ -110,7 +110,7 @@ async def test_players_go_on_with_the_backup_without_a_stall(
     async with (
         run_origin() as primary,
         run_origin() as backup,
-        run_nodes(tmp_path, http, (primary.url, backup.url), 3, **settings) as cluster,
+        run_two_zones(tmp_path, http, (primary.url, backup.url), 3, **settings) as cluster,
         run_browser() as open_viewer,
     ):
         scene = Scene((primary, backup), cluster, open_viewer)

@@ -15,7 +15,7 @@ from edge.decide.origins.playlist_watch import GIVE_UP_TARGETS
 from needs import needs
 from players.encoder import SEGMENT_S
 from players.encoders.new_viewer import StartError
-from players.encoders.nodes import run_nodes
+from players.encoders.nodes import run_two_zones
 from players.encoders.unaligned import FilesOrigin, MediaMtxOrigin, create_origins, start_encoders, start_from
 
 pytestmark = [pytest.mark.nightly, needs("ffmpeg")]
@@ -69,7 +69,7 @@ async def test_new_viewers_start_from_the_backup_soon_after_the_others_have_stal
     with ExitStack() as stack:
         primary, backup = origins = await create_origins(kind, tmp_path, stack, streams)
         urls = (primary.url, backup.url)
-        async with run_nodes(tmp_path, http, urls, 2, cache_backend=backend) as cluster:
+        async with run_two_zones(tmp_path, http, urls, 2, cache_backend=backend) as cluster:
             await start_encoders(http, origins, streams, apart)
             before = await slowest_starts(cluster, primary, streams)
             assert all(took_s < math.inf for took_s, _ in before.values()), before

@@ -11,7 +11,7 @@ from contextlib import ExitStack
 import pytest
 
 from needs import CHROMIUM, needs
-from players.encoders.nodes import moved_streams, run_browser, run_nodes
+from players.encoders.nodes import moved_streams, run_browser, run_two_zones
 from players.encoders.unaligned import FilesOrigin, MediaMtxOrigin, create_origins, start_encoders
 
 pytestmark = [pytest.mark.nightly, needs("npm", "ffmpeg", "nginx", "mediamtx", CHROMIUM)]
@@ -77,7 +77,7 @@ async def test_streams_move_while_players_watch(tmp_path, http, kind, streams, a
     with ExitStack() as stack:
         primary, backup = origins = await create_origins(kind, tmp_path, stack, streams)
         async with (
-            run_nodes(tmp_path, http, (primary.url, backup.url), 1) as cluster,
+            run_two_zones(tmp_path, http, (primary.url, backup.url), 1) as cluster,
             run_browser() as open_viewer,
         ):
             await start_encoders(http, origins, streams, apart)

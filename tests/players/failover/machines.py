@@ -16,7 +16,7 @@ from certificates import Authority
 from edge.demo.processes import edge_command
 from loadtest.load.nodes.network import Host, run_network
 from loadtest.load.nodes.program import Program, flags_of
-from players.failover.origin import LiveOrigin
+from players.failover.origin import PlayableOrigin
 from programs import output_of, run_edge
 from wait import PATIENCE_S, until
 
@@ -52,7 +52,7 @@ class DataCentre:
 
     def __init__(self, network, folder, stack, floating):
         self.network, self.folder = network, folder
-        self.origin = LiveOrigin(f"http://{ORIGIN.address}:{ORIGIN_PORT}")
+        self.origin = PlayableOrigin(f"http://{ORIGIN.address}:{ORIGIN_PORT}")
         self.nodes = []
         self._stack, self._floating = stack, floating
         self._programs = {}  # by host

@@ -50,7 +50,7 @@ class Hold:
     released: asyncio.Event = field(default_factory=asyncio.Event)
 
 
-class LiveOrigin:
+class PlayableOrigin:
     """Serves the same programme as /<stream>/main.m3u8 and main.mpd, for any name of a stream, and a blank page."""
 
     def __init__(self, url):

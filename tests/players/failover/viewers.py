@@ -120,7 +120,7 @@ async def run_browser(centre, names):
 
 @asynccontextmanager
 async def open_browser(program, rules, origin_url, scheme):
-    """As `run_browser`, with Chromium's rules for host names. `origin_url` is that of a `LiveOrigin`."""
+    """As `run_browser`, with Chromium's rules for host names. `origin_url` is that of a `PlayableOrigin`."""
     flags = ["--disable-gpu", "--autoplay-policy=no-user-gesture-required", "--ignore-certificate-errors"]
     async with async_playwright() as playwright:
         browser = await playwright.chromium.launch(
