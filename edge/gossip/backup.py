@@ -55,7 +55,6 @@ class Backup:
         self._received_at: dict[str, float] = {}  # latest datagram of each member on this path
         self.wide = False  # whether to send to all missing members, even without a partition
         self.reports = 0  # rises with every report changed by a received datagram
-        self._events.on_new.append(self._send_new_event)
         if core.me.backup:  # a process keeps its addresses until it ends
             core.timers.at(now + core.jitter(_PAUSE_MIN_S), self._send_next)
 
@@ -85,7 +84,7 @@ class Backup:
         self._core.counters.backup_bytes_sent += sum(len(data) for data, _ in datagrams)
         return datagrams
 
-    def _send_new_event(self, event: Durable, created_here: bool, now: float) -> None:
+    def send_new_event(self, event: Durable, created_here: bool, now: float) -> None:
         """Send a new event at once: always from the node that created it, else from some members of this side."""
         targets = self._targets(now)
         if not targets or any(member.name == event.origin for member in targets):

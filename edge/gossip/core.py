@@ -43,6 +43,7 @@ class Core:
     outbox: Outbox
     keys: Keys
     signatures: Signatures
+    reputation: Reputation
     counters: Counters
     awareness: Awareness
     interval: AdaptiveInterval
@@ -62,7 +63,6 @@ class Core:
     cluster_offset_s: float = field(init=False)  # as `wall_offset_s`, by the clocks of most nodes
     emit: Emit = field(init=False)  # adds to `events`
     qualities: ReportTable[Quality] = field(init=False)
-    reputation: Reputation = field(init=False)
     # Corrections of implausible load reports, by node (`edge.gossip.trust.load_checks`):
     capacity_override: dict[str, int] = field(default_factory=dict)  # largest plausible capacity of each node
     load_floor: dict[str, LoadFloor] = field(default_factory=dict)  # if viewers vanished faster than they can
@@ -71,9 +71,7 @@ class Core:
     def __post_init__(self) -> None:
         self.cluster_offset_s = self.wall_offset_s
         self.emit = self.events.emit
-        self.reputation = Reputation(self.name, enforce=self.config.quarantine)
         self.qualities = ReportTable(self.config.members_max, self.members.lowest_report)
-        self.signatures.attach(self.name, self.members, self.outbox, self.reputation, self.emit)
 
     @property
     def me(self) -> Member:

@@ -34,12 +34,16 @@ class Events:
     Args:
         core: shared state.
         log: stores the events.
+        on_new: called with each new event, whether it was created here, and the time.
         now: the time.
     """
 
-    def __init__(self, core: Core, log: EventLog, now: float) -> None:
+    def __init__(
+        self, core: Core, log: EventLog, on_new: Callable[[Durable, bool, float], None], now: float
+    ) -> None:
         self._core = core
         self._log = log
+        self._on_new = on_new
         self._clock = HybridClock()
         self._pending: deque[Durable] = deque()  # not yet taken by the application; the log's size bounds it
         self._serials: dict[int, int] = {}  # applied events by digest, numbered in the order of application
@@ -47,8 +51,6 @@ class Events:
         self._applied = 0  # XOR of the digests of all applied events
         self._history = BoundedDict[int, int](_HISTORY)  # latest serial at each earlier digest
         self._history.put(0, 0)
-        # Called with each new event, whether it was created here, and the time.
-        self.on_new: list[Callable[[Durable, bool, float], None]] = []
         self._ack_latency = AckLatency()
         self._propagation = PropagationLatency(core, now)
         self._removed_before = 0  # members that had been removed when `_applied_up_to` was last cleaned up
@@ -238,8 +240,7 @@ class Events:
     def _deliver(self, event: Durable, *, created_here: bool, now: float) -> None:
         self._pending.append(event)
         self._clean_up_removed()
-        for subscriber in self.on_new:
-            subscriber(event, created_here, now)
+        self._on_new(event, created_here, now)
 
     def _set_applied_up_to(self, name: str, serial: int, now: float) -> None:
         self._applied_up_to[name] = serial

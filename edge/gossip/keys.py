@@ -50,8 +50,7 @@ class Keys:
         compressor = default_compressor()
         self.ring = self.target = identity.ring
         self.decryptor = Decryptor(self.ring, identity.cluster, compressor)
-        self.encryptor = Encryptor(self.ring, identity.cluster, identity.session, compressor)
-        self.encryptor.select_key = self._key_for
+        self.encryptor = Encryptor(self.ring, identity.cluster, identity.session, compressor, self._key_for)
         self._name = identity.member.name
         self._members = members
         self._timers = timers

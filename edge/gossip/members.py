@@ -95,10 +95,12 @@ class MemberTable:
 
     Args:
         members_max: maximum number of members; records of further names are refused.
+        is_forgotten: whether to hide a member that is gone.
     """
 
-    def __init__(self, members_max: int) -> None:
+    def __init__(self, members_max: int, is_forgotten: Callable[[Member], bool] = lambda _: False) -> None:
         self._members_max = members_max
+        self._is_forgotten = is_forgotten
         self._peers: dict[str, Peer] = {}
         self._names: dict[Address, str] = {}
         self._root = 0
@@ -106,7 +108,6 @@ class MemberTable:
         self._bucket_names: list[list[str]] = [[] for _ in range(BUCKETS)]  # sorted
         self._partitioned: list[str] = []
         self.counts = MemberCounts()  # without the hidden ones
-        self.is_forgotten: Callable[[Member], bool] = lambda _: False  # whether to hide a member that is gone
         self.version = 0  # rises with every change
         self.removed = 0  # members
         self.refused = 0  # records that did not fit into the full table
@@ -218,7 +219,7 @@ class MemberTable:
         if before is None or before.incarnation != member.incarnation:
             self.bad_addresses += not has_valid_addresses(member)
         self._toggle(member.name, peer.digest)
-        peer.hidden = member.status in GONE and self.is_forgotten(member)
+        peer.hidden = member.status in GONE and self._is_forgotten(member)
         if not peer.hidden:
             self.counts.add(member, peer.status)
         self._names[member.address] = member.name
@@ -232,7 +233,7 @@ class MemberTable:
             peer is None
             or peer.hidden
             or peer.member.status not in GONE
-            or not self.is_forgotten(peer.member)
+            or not self._is_forgotten(peer.member)
         ):
             return False
         peer.hidden = True

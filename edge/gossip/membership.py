@@ -53,7 +53,6 @@ class Membership:
         self.leaving = False
         self.conflict = ""  # why this process must stop, because another one uses its name
         core.members.merge(me, now)
-        core.signatures.on_name_taken = self._announce_later
         core.timers.at(now + _REMOVE_EVERY_S, self._remove_gone)
 
     def merge_record(self, message: Announce, now: float, source: Address | None = None) -> None:
@@ -235,7 +234,7 @@ class Membership:
         me = self._core.me
         self._core.broadcast_urgent(me.name, encode_record(me), None, now)
 
-    def _announce_later(self, now: float) -> None:
+    def announce_later(self, now: float) -> None:
         """Try again to join under this node's name, which a node with another key has."""
         self._core.timers.at(now + RETRY_S, self._announce_again)
 

@@ -12,6 +12,7 @@
 
 import random
 from collections.abc import Iterable, Mapping
+from functools import partial
 
 from edge.config import GossipConfig
 from edge.gossip.adaptive_interval import AdaptiveInterval
@@ -29,7 +30,7 @@ from edge.gossip.detection.probe import Prober
 from edge.gossip.detection.reconnect import PartitionReconnector
 from edge.gossip.event_queue import EventQueue
 from edge.gossip.events import Events
-from edge.gossip.forgotten import ForgottenMembers
+from edge.gossip.forgotten import forget_member, hide_if_forgotten, is_forgotten
 from edge.gossip.identity import Identity
 from edge.gossip.joiner import Joiner, SeedState
 from edge.gossip.keys import Keys
@@ -49,6 +50,7 @@ from edge.gossip.sync import Sync
 from edge.gossip.ticker import Ticker
 from edge.gossip.timers import Timers
 from edge.gossip.trust.peer_monitor import PeerMonitor
+from edge.gossip.trust.reputation import Reputation
 from edge.gossip.trust.signatures import Signatures
 from edge.gossip.version_clock import VersionClock
 from edge.gossip.view_builder import ViewBuilder
@@ -83,6 +85,9 @@ _OF_OTHERS = (Drop.UNKNOWN_KEY, Drop.AUTHENTICATION)  # datagrams that may come 
 class GossipNode:
     """One member of the cluster.
 
+    Where two of its parts need each other, the first gets a function that looks the second up. The parts set timers
+    and draw random numbers when they are built, so their order decides the course of a simulation.
+
     Args:
         identity: this node's record, its cluster and its keys.
         config: settings of the gossip.
@@ -96,15 +101,27 @@ class GossipNode:
     def __init__(self, identity: Identity, config: GossipConfig, rng: random.Random, now: float) -> None:
         self.counters = Counters()
         broadcasts = Broadcasts()
-        members = MemberTable(config.members_max)
+        name = identity.member.name
+        log = EventLog(config.events_max, messages.BUCKETS)
+        members = MemberTable(config.members_max, partial(is_forgotten, log))
         timers = Timers()
         events = EventQueue(self.counters)
         self.keys = Keys(identity, members, timers, events.emit)
-        self.signatures = Signatures(identity.cluster, identity.signing)
         self._outbox = Outbox(self.keys.encryptor, broadcasts, self.counters, config.datagram_bytes)
+        reputation = Reputation(name, enforce=config.quarantine)
+        self.signatures = Signatures(
+            name=name,
+            cluster=identity.cluster,
+            signing=identity.signing,
+            members=members,
+            outbox=self._outbox,
+            reputation=reputation,
+            emit=events.emit,
+            announce_later=self._announce_later,
+        )
         regions = Regions(members, lambda: core.me, config.partner_regions)
         self._core = core = Core(
-            name=identity.member.name,
+            name=name,
             config=config,
             rng=rng,
             members=members,
@@ -112,6 +129,7 @@ class GossipNode:
             outbox=self._outbox,
             keys=self.keys,
             signatures=self.signatures,
+            reputation=reputation,
             counters=self.counters,
             awareness=Awareness(config.awareness_max),
             interval=AdaptiveInterval(
@@ -128,31 +146,22 @@ class GossipNode:
         )
         me = self.signatures.sign(self.keys.add_ids(identity.member))
         check_record_size(me)
-        self._partitions = PartitionDetector(core, now)
+        self._partitions = PartitionDetector(core, self._on_return, self._probe_now, now)
         self._names = NameGuard(core)
         self._membership = Membership(core, self._partitions, self._names, me, now)
-        self._create_protocols(core, now)
-
-    def _create_protocols(self, core: Core, now: float) -> None:
-        log = EventLog(core.config.events_max, messages.BUCKETS)
-        self._events = Events(core, log, now)
-        self._forgotten = ForgottenMembers(core, log, self._events)
+        self._events = Events(core, log, self._on_new_event, now)
+        self._clock = ClusterClock(core, self._events.on_clock_step)
         self.bulk = Bulk(core, lambda: self._sync.bucket_digests, self._apply)
         self._sync = Sync(core, log, self.bulk, now)
         self.bulk_server = BulkServer(core, log, self._sync)
-        self._prober = Prober(core, self._membership, self._sync, now)
+        self._prober = Prober(core, self._membership, self._sync, self._clock, now)
         self._joiner = Joiner(core, self._membership, self._sync, self._names, now)
-        self._partitions.on_probe_needed = self._prober.probe_now
         self._reconnector = PartitionReconnector(core, self._membership, self._sync, self._partitions, now)
-        self._partitions.on_return = self._reconnector.on_return
         versions = VersionClock(core, now)
-        self.purges = purges = Purges(core, now)
+        self.purges = purges = Purges(core, self._copy_purges, self._publish_applied, now)
         self._purge_sync = PurgeSync(core, purges, now)
         self._purge_events = PurgeEvents(core, purges, self._events, log)
         self._catch_up = CatchUp(core, purges, self._purge_sync, self._sync, self._joiner)
-        purges.on_applied = self._publish_applied
-        self._clock = ClusterClock(core, self._events.on_clock_step)
-        self._prober.on_clock = self._clock.on_probe
         self._publisher = Publisher(
             core, self._events, versions, now, purges=purges, purge_sync=self._purge_sync
         )
@@ -290,7 +299,7 @@ class GossipNode:
             ConfigError: there is no such member, or it is not gone.
             EventRejectedError: the event log is full.
         """
-        return self._forgotten.forget(name, now)
+        return forget_member(self._core, self._events, name, now)
 
     def hasten(self, now: float) -> None:
         """Use the shortest gossip interval for a second, because important changes are expected."""
@@ -455,6 +464,23 @@ class GossipNode:
     def view(self) -> ClusterView:
         """Return the cluster as this node knows it. It is the same object until something changes."""
         return self._views.view(self._reports_version + self.backup.reports, self._now)
+
+    def _announce_later(self, now: float) -> None:
+        self._membership.announce_later(now)
+
+    def _on_return(self, member: Member, now: float) -> None:
+        self._reconnector.on_return(member, now)
+
+    def _probe_now(self, address: Address, now: float) -> None:
+        self._prober.probe_now(address, now)
+
+    def _copy_purges(self, now: float) -> None:
+        self._purge_events.copy(now)
+
+    def _on_new_event(self, event: Durable, created_here: bool, now: float) -> None:
+        hide_if_forgotten(self._core, event, now)
+        self._purge_events.on_event(event, now)
+        self.backup.send_new_event(event, created_here, now)
 
     def _publish_applied(self, now: float) -> None:
         self._publisher.publish_applied(now)

@@ -40,25 +40,24 @@ class PurgeEvents:
         # The members that need copies, at a version of the member table.
         self._members: tuple[int, list[Member]] = (-1, [])
         self._copied = 0  # serial of the last entry that was considered
-        purges.on_created = self._copy
-        events.on_new.append(self._on_event)
 
     def start(self, now: float) -> None:
         """Copy regularly, for members that appear or get lost after a purge."""
         self._core.timers.at(now + _COPY_EVERY_S, self.start)
-        self._copy(now)
+        self.copy(now)
 
     def copy_of(self, record: PurgeRecord) -> Durable | None:
         """The event in the log that stands for a record."""
         event = self._log.get(EventKind.PURGE, event_key(record.key))
         return event if event and (event.origin, event.at) == (record.origin, record.at) else None
 
-    def _on_event(self, event: Durable, _created_here: bool, now: float) -> None:
+    def on_event(self, event: Durable, now: float) -> None:
         """Count the copies of all nodes, so that together they keep the pace."""
         if event.kind is EventKind.PURGE:
             self._rate.take(now)
 
-    def _copy(self, now: float) -> None:
+    def copy(self, now: float) -> None:
+        """Copy the purges that such members may lack, as far as the pace allows."""
         streams = self._purges.streams
         if not streams.serial or not (members := self._needing()):
             self._waiting.clear()

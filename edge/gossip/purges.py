@@ -4,13 +4,14 @@ As for durable events, a digest in each load row acknowledges them. A row with a
 purges that this one may lack; `edge.gossip.purge_sync` fetches them.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from edge.gossip.ack_latency import AckLatency
 from edge.gossip.core import Core
 from edge.gossip.events import EventRejectedError
 from edge.gossip.propagation import PropagationLatency
+from edge.gossip.timers import Action
 from edge.model import HARD, Address, PurgeRecord, Status
 from edge.state.orders.events import TICK_BITS
 from edge.state.orders.purges import Entry, PurgeStreams, SavedPurges
@@ -39,19 +40,21 @@ class Purges:
 
     Args:
         core: shared state.
+        on_created: called after purges were ordered at this node.
+        on_applied: called when `applied` is to be published.
         now: the time.
     """
 
-    def __init__(self, core: Core, now: float) -> None:
+    def __init__(self, core: Core, on_created: Action, on_applied: Action, now: float) -> None:
         self._core = core
+        self._on_created = on_created
+        self._on_applied = on_applied
         self.streams = PurgeStreams()
         self.is_started = False
         self.taken = 0  # serial of the last entry that the application has taken
         self.confirmed = 0  # and of the last one that it has applied and stored
         self.applied = 0  # digest at that entry
         self.gaps = 0
-        self.on_created: Callable[[float], None] = lambda _: None
-        self.on_applied: Callable[[float], None] = lambda _: None  # `applied` is to be published
         self.stream = 0  # of this process; 0: none yet
         self._applied_up_to: dict[str, int] = {}  # latest serial that each node is known to have applied
         self._ack_latency = AckLatency()
@@ -109,7 +112,7 @@ class Purges:
             self._ack_latency.add_event(streams.serial, now)
         self._source = None
         self._forwarding.request(now)
-        self.on_created(now)
+        self._on_created(now)
         return entries
 
     def on_record(self, record: PurgeRecord, age_s: float, source: Address, now: float) -> None:
@@ -180,7 +183,7 @@ class Purges:
         for name in core.loads.nodes():  # nodes that have applied the purges before this one
             if report := core.loads.get(name):
                 self.on_acknowledgement(name, report.purges, now)
-        self.on_applied(now)
+        self._on_applied(now)
 
     def _forward(self, now: float) -> None:
         core = self._core
@@ -213,7 +216,7 @@ class Purges:
 class _Paced:
     """Runs an action with the next timers, but at most every `_PAUSE_S`."""
 
-    def __init__(self, core: Core, action: Callable[[float], None]) -> None:
+    def __init__(self, core: Core, action: Action) -> None:
         self._core = core
         self._action = action
         self._not_before = float("-inf")

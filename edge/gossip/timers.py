@@ -55,9 +55,8 @@ class Timers:
             try:
                 action(now)
             except Exception:
-                self.at(
-                    now + _REPEAT_S, action
-                )  # a bug must not end a periodic action, which sets its timer last
+                # A periodic action sets its timer last, so a bug in it would end it for good.
+                self.at(now + _REPEAT_S, action)
                 raise
 
     def __len__(self) -> int:

@@ -50,12 +50,19 @@ class Encryptor:
         compressor: shared with the decryptor.
     """
 
-    def __init__(self, ring: KeyRing, cluster: str, session: bytes, compressor: Compressor) -> None:
+    def __init__(
+        self,
+        ring: KeyRing,
+        cluster: str,
+        session: bytes,
+        compressor: Compressor,
+        select_key: Callable[[Recipient], int] | None = None,
+    ) -> None:
         assert len(session) == SESSION_BYTES
         self._cluster = cluster.encode()
         self._session = session
         self._compressor = compressor
-        self.select_key: Callable[[Recipient], int] | None = None
+        self._select_key = select_key
         self._counter = 0  # must never be reset, see above
         self.set_ring(ring)
 
@@ -73,7 +80,7 @@ class Encryptor:
             payload: at most `INFLATED_MAX_BYTES`.
             recipient: its address or name, "" if unknown.
         """
-        key = self.select_key(recipient) if self.select_key else self._primary
+        key = self._select_key(recipient) if self._select_key else self._primary
         assert len(payload) <= INFLATED_MAX_BYTES
         block = self._compressor.compress(payload)
         counter = self._counter.to_bytes(_COUNTER_BYTES, "big")

@@ -14,8 +14,8 @@ ONLY_OLD, OLD_FIRST, NEW_FIRST, ONLY_NEW = RINGS
 PAYLOAD = b'[[0,7,"pune","mumbai"]]'
 
 
-def new_encryptor(ring=ONLY_OLD, cluster="demo", session=b"sessions"):
-    return Encryptor(ring, cluster, session, Compressor())
+def new_encryptor(ring=ONLY_OLD, cluster="demo", session=b"sessions", select_key=None):
+    return Encryptor(ring, cluster, session, Compressor(), select_key)
 
 
 def new_decryptor(ring=ONLY_OLD, cluster="demo", sessions_max=8192):
@@ -100,8 +100,9 @@ def test_changing_rings_neither_repeats_a_nonce_nor_forgets_seen_frames(steps):
 
 
 def test_frame_is_encrypted_with_the_key_selected_for_its_recipient():
-    encryptor = new_encryptor(NEW_FIRST)
-    encryptor.select_key = lambda recipient: key_id(OLD if recipient == "pune" else NEW)
+    encryptor = new_encryptor(
+        NEW_FIRST, select_key=lambda recipient: key_id(OLD if recipient == "pune" else NEW)
+    )
     assert new_decryptor(ONLY_OLD).decrypt(encryptor.encrypt(PAYLOAD, "pune")) == PAYLOAD
     assert new_decryptor(ONLY_NEW).decrypt(encryptor.encrypt(PAYLOAD, "delhi")) == PAYLOAD
 

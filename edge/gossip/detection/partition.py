@@ -38,11 +38,21 @@ class PartitionDetector:
 
     Args:
         core: shared state.
+        on_return: called when a lost member is alive again.
+        probe_now: probes an address before its turn.
         now: the time.
     """
 
-    def __init__(self, core: Core, now: float) -> None:
+    def __init__(
+        self,
+        core: Core,
+        on_return: Callable[[Member, float], None],
+        probe_now: Callable[[Address, float], None],
+        now: float,
+    ) -> None:
         self._core = core
+        self._on_return = on_return
+        self._probe_now = probe_now
         self._isolation = RegionIsolation(core, self._check_at, now)
         self._missing: dict[str, float] = {}  # suspect or unreachable members, and since when
         self._due = math.inf  # time of the next check
@@ -51,9 +61,6 @@ class PartitionDetector:
         self._grace_until = -math.inf  # after a partition, for lost members that have not answered yet
         self._lost_count = 0  # at the latest check
         self._score = 0.0  # at the latest check, see `partition_score`
-        self.on_return: Callable[[Member, float], None] = _ignore  # called when a lost member is alive again
-        # Called with an address to probe at once.
-        self.on_probe_needed: Callable[[Address, float], None] = _ignore
         self.partition: Partition | None = None
         self.version = 0  # rises with each change of `partition`
         self._count = 0
@@ -65,7 +72,7 @@ class PartitionDetector:
         if member.status not in _MISSING:
             self._missing.pop(member.name, None)
             if member.status is Status.ALIVE and self._core.members.is_partitioned(member.name):
-                self.on_return(member, now)
+                self._on_return(member, now)
         elif before is not None and before.status in (Status.ALIVE, Status.SUSPECT):
             self._missing.setdefault(member.name, now)
         else:
@@ -138,7 +145,7 @@ class PartitionDetector:
             doubtful = others
         if doubtful and now >= self._next_probe_at:
             self._next_probe_at = now + self._core.jitter(_PROBE_EVERY_S)
-            self.on_probe_needed(self._core.rng.choice(doubtful).address, now)
+            self._probe_now(self._core.rng.choice(doubtful).address, now)
         return bool(doubtful)
 
     def _find_lost(self, now: float) -> list[Member]:
@@ -243,10 +250,6 @@ def partition_score(counts: MemberCounts, lost: list[Member], share: float, *, a
             if name and count >= _LOST_MIN:
                 score = max(score, count / (count + reachable_by_label[name]) / _LABEL_SHARE)
     return score
-
-
-def _ignore(_subject: object, _now: float) -> None:
-    """Default for the callbacks."""
 
 
 def _build_partition(

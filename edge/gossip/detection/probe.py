@@ -5,9 +5,9 @@ ping, or at once when the datagram is refused (ICMP port unreachable).
 """
 
 import itertools
-from collections.abc import Callable
 
 from edge.gossip.adaptive_interval import link_quality
+from edge.gossip.cluster_clock import ClusterClock
 from edge.gossip.core import Core
 from edge.gossip.detection.link_checker import LinkChecker
 from edge.gossip.detection.rtt import RttEstimator
@@ -61,13 +61,15 @@ class Relay:
 class Prober:
     """Probes one member per period, in a shuffled round, and any member whose address refuses a datagram at once."""
 
-    def __init__(self, core: Core, membership: Membership, sync: Sync, now: float) -> None:
+    def __init__(
+        self, core: Core, membership: Membership, sync: Sync, clock: ClusterClock, now: float
+    ) -> None:
         self._core = core
         self._membership = membership
         self._sync = sync
+        self._clock = clock
         self._seqs = itertools.count(1)
         self._link_checker = LinkChecker(core, self._seqs, now)
-        self.on_clock: Callable[[str, float, float], None] = lambda _name, _offset_s, _now: None
         self._round: list[str] = []
         self._probes: dict[int, Probe] = {}
         self._in_flight: dict[str, Probe] = {}
@@ -103,7 +105,7 @@ class Prober:
                 self._core.counters.probe_rtt.observe(rtt_s)
                 if message.wall_ms:
                     self._update_clock_offset(peer, message.wall_ms - self._wall_ms(now - rtt_s / 2))
-                    self.on_clock(probe.name, message.wall_ms / 1000 - (now - rtt_s / 2), now)
+                    self._clock.on_probe(probe.name, message.wall_ms / 1000 - (now - rtt_s / 2), now)
             self._core.probe_success.add(now, answered=first_ping)
             if not probe.helpers:  # otherwise the ack may have come through a helper, not on the direct path
                 peer.rtt.on_answer(rtt_s)

@@ -77,25 +77,26 @@ class Blame(NamedTuple):
     weight: float  # in the latest second
 
 
+@dataclass(eq=False, repr=False)
 class Signatures:
-    """Signs and verifies member records for one node.
+    """Signs and verifies member records for one node."""
 
-    Args:
-        cluster: id of the cluster, which is part of what is signed.
-        signing: key and mode.
-    """
+    name: str  # of this node
+    cluster: str  # its id is part of what is signed
+    signing: Signing
+    members: MemberTable
+    outbox: Outbox
+    reputation: Reputation
+    emit: Emit
+    announce_later: Callable[[float], None]  # called when a node with another key has this node's name
 
-    def __init__(self, cluster: str, signing: Signing) -> None:
-        self.mode = signing.mode
+    def __post_init__(self) -> None:
+        self.mode = self.signing.mode
         self.signed = 0
         self.verified = 0
         self.claims_ahead = 0  # suspicions of a newer record than the signed one known here
         self.refused = dict.fromkeys(Refusal, 0)
         self.accepted = False  # whether a peer has the record of this very process
-        self._cluster = cluster
-        self._signer = signing.signer
-        self._pin_s = signing.pin_s
-        self.on_name_taken: Callable[[float], None] = lambda _now: None  # must announce this node again later
         self._second = 0
         self._failures: dict[Address | None, int] = {}  # invalid signatures in the current second, by sender
         self._blamed: dict[str, Blame] = {}
@@ -104,16 +105,6 @@ class Signatures:
         self._shared_name_at = float("-inf")
         self._address_taken = False  # whether the process that owns this node's name also had its address
 
-    def attach(
-        self, name: str, members: MemberTable, outbox: Outbox, reputation: Reputation, emit: Emit
-    ) -> None:
-        """Set the state of the node called `name`, which is created after this object."""
-        self._name = name
-        self._members = members
-        self._outbox = outbox
-        self._reputation = reputation
-        self._emit = emit
-
     @property
     def enabled(self) -> bool:
         """Whether signatures are verified."""
@@ -121,14 +112,14 @@ class Signatures:
 
     def sign(self, member: Member) -> Member:
         """Return this node's own record with its signature, if the node has a key."""
-        if self._signer is None:
+        if self.signing.signer is None:
             return member
         self.signed += 1
-        return self._signer.sign(member)
+        return self.signing.signer.sign(member)
 
     def accepts_record(self, member: Member, source: Address | None, now: float) -> bool:
         """Whether the record of another node may be merged. Old records are accepted, because merging ignores them."""
-        peer = self._members.get(member.name)
+        peer = self.members.get(member.name)
         if not self.enabled or (
             peer and member.rank <= peer.member.rank and not adds_signature(member, peer.member)
         ):
@@ -139,10 +130,10 @@ class Signatures:
         if peer and reason is Refusal.OTHER_KEY and source == member.address:
             # The sender may be the owner with a new key. The known record tells it why it is refused.
             away_s = max(0, int(now - peer.status_since)) if peer.member.status in GONE else 0
-            self._outbox.send(source, encode_record(peer.member, away_s))
+            self.outbox.send(source, encode_record(peer.member, away_s))
         if peer and reason is Refusal.OTHER_KEY:
             self._report_shared_name(member, peer.member, now)
-        sender = self._members.by_address(source) if source else None
+        sender = self.members.by_address(source) if source else None
         proven = reason is Refusal.INVALID or (sender is not None and sender.member.key == member.key)
         self._refuse(reason, member.name, source, now, _PROVEN if proven else _LIKELY)
         return False
@@ -188,7 +179,7 @@ class Signatures:
             reason = self._check_signature(member, source, now)
             if reason is None and member.key != me.key:
                 if not self.accepted:
-                    free = member.status is Status.LEFT or message.away_s > self._pin_s
+                    free = member.status is Status.LEFT or message.away_s > self.signing.pin_s
                     if not free:
                         self._on_name_taken(member, now)
                     return free
@@ -225,12 +216,10 @@ class Signatures:
             return
         self._name_taken_at = now
         self._address_taken = owner.address == self._me.address
-        self.on_name_taken(now)
-        text = f"the name {self._name} belongs to a node with another key, at {owner.address}; this node can"
-        text += (
-            f" join once that one has left or been unreachable for {self._pin_s:g} s, or under another name"
-        )
-        self._emit("refused", self._name, text, now)
+        self.announce_later(now)
+        text = f"the name {self.name} belongs to a node with another key, at {owner.address}; this node can"
+        text += f" join once that one has left or been unreachable for {self.signing.pin_s:g} s, or under another name"
+        self.emit("refused", self.name, text, now)
 
     def _report_shared_name(self, member: Member, known: Member, now: float) -> None:
         """Warn if two nodes that run have one name, as the pods of two releases may. Each node sees one of them."""
@@ -243,11 +232,11 @@ class Signatures:
             self._shared_name_at = now
             text = f"two nodes are called {member.name}, at {known.address} and {member.address}; others see only one"
             hint = "if they belong to two releases or sites, give their nodes different names"
-            self._emit("shared-name", member.name, f"{text}: {hint}", now)
+            self.emit("shared-name", member.name, f"{text}: {hint}", now)
 
     @property
     def _me(self) -> Member:
-        peer = self._members.get(self._name)
+        peer = self.members.get(self.name)
         assert peer is not None
         return peer.member
 
@@ -272,7 +261,7 @@ class Signatures:
         failures = self._failures.get(source, 0 if len(self._failures) < _SENDERS_MAX else FAILURES_MAX)
         if failures >= FAILURES_MAX:
             return Refusal.NOT_CHECKED
-        if has_valid_signature(member, self._cluster):
+        if has_valid_signature(member, self.cluster):
             self.verified += 1
             return None
         self._failures[source] = failures + 1
@@ -282,20 +271,20 @@ class Signatures:
         """Whether a name may get another key."""
         status = peer.member.status
         return status is Status.LEFT or (
-            status is Status.UNREACHABLE and now - peer.status_since > self._pin_s
+            status is Status.UNREACHABLE and now - peer.status_since > self.signing.pin_s
         )
 
     def _request_record(self, name: str, source: Address | None) -> None:
         """Ask the sender of a claim for the record that the claim is about."""
         if source is not None:
-            self._outbox.send(source, encode(RecordRequest((name,))))
+            self.outbox.send(source, encode(RecordRequest((name,))))
 
     def _refuse(
         self, reason: Refusal, name: str, source: Address | None, now: float, weight: float = _LIKELY
     ) -> None:
         self.refused[reason] += 1
-        peer = self._members.by_address(source) if source else None
-        sender = peer.member.name if peer else str(source or self._name)
+        peer = self.members.by_address(source) if source else None
+        sender = peer.member.name if peer else str(source or self.name)
         if peer and self._is_to_blame(reason, name, peer.member):
             # So many failures are no mistake, unless there are too many senders to count.
             if reason is Refusal.NOT_CHECKED:
@@ -303,13 +292,13 @@ class Signatures:
             self._blame(sender, weight, now, mistake=reason in (Refusal.OTHER_KEY, Refusal.NOT_CHECKED))
         if now - self._event_at >= _EVENT_EVERY_S:
             self._event_at = now
-            self._emit("forged", name, f"refused a record of {name} from {sender}: {_REASONS[reason]}", now)
+            self.emit("forged", name, f"refused a record of {name} from {sender}: {_REASONS[reason]}", now)
 
     def _is_to_blame(self, reason: Refusal, name: str, sender: Member) -> bool:
         """Whether an honest sender would have refused the record, too. Nodes that do not sign do not verify either."""
-        if reason is Refusal.UNSIGNED or not sender.proof or name in (sender.name, self._name):
+        if reason is Refusal.UNSIGNED or not sender.proof or name in (sender.name, self.name):
             return False
-        peer = self._members.get(name)
+        peer = self.members.get(name)
         if reason is Refusal.OTHER_KEY and (peer is None or peer.member.status is not Status.ALIVE):
             return False  # the name may be changing its owner
         if len(self._blamed) >= _SENDERS_MAX:
@@ -333,7 +322,7 @@ class Signatures:
         counted = last.weight if same_second else 0.0
         if weight > counted:
             self._blamed[sender] = Blame(int(now), seconds, weight)
-            self._reputation.add_fault(sender, Fault.FORGED, now, weight - counted)
+            self.reputation.add_fault(sender, Fault.FORGED, now, weight - counted)
 
 
 def _is_same_record(member: Member, known: Member) -> bool:

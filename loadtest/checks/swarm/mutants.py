@@ -167,9 +167,11 @@ def _suspected_for_ever(_self: Suspicion) -> float:
 
 
 @_mutant(MemberTable, MemberTable.__init__, "bounds")
-def _table_without_bound(self: MemberTable, _members_max: int) -> None:
+def _table_without_bound(
+    self: MemberTable, _members_max: int, is_forgotten: Callable[[Member], bool]
+) -> None:
     """The member table has no maximum."""
-    _init_members(self, 10**9)
+    _init_members(self, 10**9, is_forgotten)
 
 
 @_mutant(Prober, Prober.on_ping, "dead-nodes")
