@@ -24,9 +24,12 @@ from edge.admin.services import service_totals, services_json
 from edge.admin.signing_keys import SigningKeysApi
 from edge.admin.view_json import served_json, streams_json, view_json
 from edge.admin.viewers_json import viewers_json
+from edge.cache.base import Listeners
+from edge.cache.purge import Purge
 from edge.config import Config
 from edge.config.sizing import capacity_warning
 from edge.decide.orders.table import CDN_CHANGES, ORIGIN_CHANGES, ORIGIN_CHOICES, SCHEDULED_EVENTS
+from edge.decide.origins.moves import Move
 from edge.dns.explain import explain
 from edge.dns.supervisor import NameServer
 from edge.gossip import GossipNode
@@ -152,6 +155,7 @@ class Node:
                 purge=lambda request, path: PurgeMethod(self.events, self._admin.authorizer).handle(
                     request, path
                 ),
+                listeners=Listeners(self._announce_move, self._announce_restart),
             )
             serving = self.serving = Serving(surroundings)
             self.cache = serving.cache
@@ -542,6 +546,12 @@ class Node:
 
     def _count_order(self, origin: str) -> None:
         self.events.count(origin)
+
+    def _announce_move(self, stream: str, move: Move) -> None:
+        self.streams.announce_move(stream, move)
+
+    def _announce_restart(self, purge: Purge) -> None:
+        self.streams.announce_restart(purge)
 
     def _on_usage(self, usage: Usage) -> None:
         self.recorder.add_usage(usage)

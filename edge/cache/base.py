@@ -8,15 +8,18 @@ from typing import NamedTuple
 
 from edge.cache.backend import Figures
 from edge.cache.counters import CacheCounters
+from edge.cache.fill import FillResult
 from edge.cache.live import LiveStreams
 from edge.cache.purge import Purge
 from edge.cache.purge_log import PurgeLog
 from edge.cache.tracks import Link
+from edge.cache.upstream.fetch import Fetch
 from edge.cache.upstream.origin import Origins
 from edge.cache.upstream.remedies import Remedies
-from edge.cache.upstream.streams import Streams
+from edge.cache.upstream.streams import Moved, Streams
 from edge.config import MonsoonConfig
 from edge.config.services import SCOPE, ServiceTable
+from edge.decide.origins.moves import Move
 from edge.decide.origins.sightings import Stuck
 from edge.decide.origins.stream_checks import StreamCheck
 
@@ -46,6 +49,21 @@ class PrewarmResult(NamedTuple):
         return self.reason if self.status in (0, 200) else f"status_{self.status}"
 
 
+class Listeners(NamedTuple):
+    """Whom a cache tells what it has noticed. By default, it tells nobody."""
+
+    announce_move: Callable[[str, Move], None] = lambda *_: None  # tells the other nodes
+    announce_restart: Callable[[Purge], None] = lambda _: None  # lets them revalidate, too
+    # Gets each purge that the cache makes itself, because paths have new content.
+    on_new_content: Callable[[Purge], None] = lambda _: None
+    # These two tell the other processes of a cache that is divided among workers.
+    on_moved: Callable[[str, Moved], None] = lambda *_: None
+    on_playlist: Callable[[Fetch, FillResult], None] = lambda *_: None
+
+
+NO_LISTENERS = Listeners()
+
+
 class NodeCache(ABC):
     """The origins, live streams and counters of a cache, without its objects.
 
@@ -53,11 +71,15 @@ class NodeCache(ABC):
         origins: of all services. Their name, settings, services and clock are those of the cache.
         monsoon: when remedies begin and end.
         wall: seconds since 1970.
+        listeners: are told what the cache notices.
     """
 
     lag_s = 0.0  # of the slowest other process that fills
 
-    def __init__(self, origins: Origins, monsoon: MonsoonConfig, wall: Callable[[], float]) -> None:
+    def __init__(
+        self, origins: Origins, monsoon: MonsoonConfig, wall: Callable[[], float], listeners: Listeners
+    ) -> None:
+        self.listeners = listeners
         self.origins = origins
         self.services = origins.services
         self._name = origins.client.name
@@ -65,10 +87,10 @@ class NodeCache(ABC):
         self.counters = CacheCounters()
         self.purges = PurgeLog()
         self.live = LiveStreams(self._clock, self.services.text_of)
-        self.streams = Streams(self._clock, wall, self._revalidate)
+        self.streams = Streams(
+            self._clock, wall, self._revalidate, listeners.announce_move, listeners.on_moved
+        )
         self.remedies = Remedies(monsoon, self.live, self.streams)
-        # Gets each purge that the cache makes itself, because paths have new content.
-        self.on_new_content: Callable[[Purge], object] = lambda _: None
 
     @abstractmethod
     async def prewarm(self, target: str, options: PrewarmOptions = DEFAULT_PREWARM) -> PrewarmResult:
@@ -121,4 +143,4 @@ class NodeCache(ABC):
 
     def _on_restart(self, purge: Purge) -> None:
         self.purge(purge)
-        self.on_new_content(purge)
+        self.listeners.on_new_content(purge)

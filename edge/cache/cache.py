@@ -10,7 +10,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from edge.cache.backend import Figures
-from edge.cache.base import DEFAULT_PREWARM, NodeCache, PrewarmOptions, PrewarmResult
+from edge.cache.base import DEFAULT_PREWARM, NO_LISTENERS, Listeners, NodeCache, PrewarmOptions, PrewarmResult
 from edge.cache.broadcast_file import BroadcastFile
 from edge.cache.collapse import Fills
 from edge.cache.fill import Filler
@@ -60,6 +60,7 @@ class EdgeCache(NodeCache):
         observer: of fills.
         monsoon: when remedies begin and end.
         broadcast_path: see `BroadcastFile`; None: no object outlives the process.
+        listeners: are told what the cache notices.
     """
 
     def __init__(
@@ -71,11 +72,19 @@ class EdgeCache(NodeCache):
         monsoon: MonsoonConfig | None = None,
         *,
         broadcast_path: Path | None = None,
+        listeners: Listeners = NO_LISTENERS,
     ) -> None:
-        super().__init__(origins, monsoon or MonsoonConfig(), wall)
+        super().__init__(origins, monsoon or MonsoonConfig(), wall, listeners)
         self._wall = wall
         self.store = TieredStore(origins.settings, self.counters, self._clock, wall)
-        self._versions = Versions(self.store, self.live, self.streams, self._clock, self._purge_front)
+        self._versions = Versions(
+            self.store,
+            self.live,
+            self.streams,
+            self._clock,
+            listeners.on_new_content,
+            listeners.announce_restart,
+        )
         self._broadcast_file = broadcast_path and BroadcastFile(
             broadcast_path, self._versions.broadcasts, self._clock
         )
@@ -84,7 +93,7 @@ class EdgeCache(NodeCache):
         )
         filler = Filler(self._sources, self.store, self.counters, self._versions, observer=observer)
         self.bodies = filler.bodies
-        self.fills = Fills(filler, origins, self.store, self.counters, self._versions)
+        self.fills = Fills(filler, origins, self.store, self.counters, self._versions, listeners.on_playlist)
         self._slices = SliceReader(self.store, self.fills, filler, origins.settings)
         self._gap_at = -math.inf  # what has been stale since then may be purged, so viewers wait for its fill
 
@@ -331,9 +340,6 @@ class EdgeCache(NodeCache):
         changed = super().use_services(table)
         self._sources.forget_removed_services()
         return changed
-
-    def _purge_front(self, purge: Purge) -> None:
-        self.on_new_content(purge)
 
     async def start(self) -> None:
         """Open the disk and the connection pool.

@@ -70,6 +70,7 @@ class Fills:
     store: TieredStore  # has the stored responses
     counters: CacheCounters
     versions: Versions  # know the newest segments, and their origins
+    on_playlist: Callable[[Fetch, FillResult], None]  # gets each playlist that was filled
 
     def __post_init__(self) -> None:
         self._settings = self.origins.settings
@@ -85,8 +86,6 @@ class Fills:
         self._failures = BoundedDict[str, _RecentFailure](_REMEMBERED_MAX)
         self._personal_until = BoundedDict[tuple[str, bool], float](_REMEMBERED_MAX)  # hit-for-miss
         self._is_closed = False
-        # For a cache that is divided among processes: tells the others.
-        self.on_playlist: Callable[[Fetch, FillResult], None] = lambda *_: None
 
     def __len__(self) -> int:
         return len(self._tasks)

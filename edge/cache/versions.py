@@ -36,6 +36,7 @@ class Versions:
     streams: Streams  # learn from which origins they come
     clock: Callable[[], float]  # the cache's
     purge_front: Callable[[Purge], None]  # removes an object from a cache in front of this one
+    announce_restart: Callable[[Purge], None]  # lets the other nodes revalidate, too
 
     def __post_init__(self) -> None:
         self.broadcasts = Broadcasts()
@@ -102,7 +103,7 @@ class Versions:
             if purge.value == key.path:
                 streams.revalidate_entry(stream)
             elif is_for_all:
-                streams.announce_restart(purge)
+                self.announce_restart(purge)
 
     def learn(self, key: CacheKey, playlist: StoredResponse) -> list[str]:
         """Take over the version of a playlist that viewers get; return the keys of its last segments and parts."""

@@ -117,7 +117,6 @@ class NginxBackend:
         )
         self._large = LargeFiles(self._nginx, self._purger)
         self.route_cache = RouteCache(self._nginx, self._purger.start)
-        cache.on_new_content = self._on_new_content
         self._coordinator = Coordinator(
             caches=cache,
             snapshots=snapshots,
@@ -334,6 +333,10 @@ class NginxBackend:
         self.workers.end_leases()
         self.route_cache.purge()
 
+    def on_new_content(self, purge: Purge) -> None:
+        """Remove the objects of a restarted stream, because nginx would serve each stale one once more."""
+        self._purger.start(replace(purge, soft=False))
+
     def end_leases(self) -> None:
         """Make workers ask again for every response, with what this process knows now."""
         self.workers.end_leases()
@@ -350,10 +353,6 @@ class NginxBackend:
             self._vouching.add(Doubt.FIRST_SCAN)
             self._purger.call_when_idle(partial(self._vouching.remove, Doubt.FIRST_SCAN))
         return count
-
-    def _on_new_content(self, purge: Purge) -> None:
-        """Remove the objects of a restarted stream, because nginx would serve each stale one once more."""
-        self._purger.start(replace(purge, soft=False))
 
     def _on_started(self) -> None:
         self._vouching.has_started = True

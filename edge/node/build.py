@@ -10,8 +10,10 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from edge.cache.backend import Backend
+from edge.cache.base import Listeners
 from edge.cache.broadcast_file import broadcast_path
 from edge.cache.cache import EdgeCache
+from edge.cache.purge import Purge
 from edge.cache.settings import CacheSettings
 from edge.cache.upstream.client import UpstreamClient
 from edge.cache.upstream.origin import Origins
@@ -59,7 +61,7 @@ from edge.public.routing.redirects import Routes
 from edge.public.routing.shards import steering_policy
 from edge.public.routing.steering import SteeringApi
 from edge.public.routing.zones import CurrentZones
-from edge.public.server import PublicFeatures, PublicServer, Purge
+from edge.public.server import PublicFeatures, PublicServer, PurgeHandler
 from edge.public.shedding import LoadShedder
 from edge.public.viewers.echo import EchoApi
 from edge.public.viewers.geo import Locator
@@ -95,7 +97,8 @@ class Surroundings:
     on_usage: Callable[[Usage], None]  # gets what viewers have watched
     zones: CurrentZones
     not_ready: Callable[[], str]  # why this node should get no viewers; empty if it is ready
-    purge: Purge  # answers PURGE requests
+    purge: PurgeHandler  # answers PURGE requests
+    listeners: Listeners  # tell the other nodes what the cache has noticed
 
 
 class Serving:
@@ -276,6 +279,10 @@ class Serving:
             self.front.end_leases()
             self._update_routes()
 
+    def _on_new_content(self, purge: Purge) -> None:
+        if self.front:
+            self.front.on_new_content(purge)
+
     def _update_routes(self) -> None:
         if self.front and self.routes.update():
             self.front.drop_routes()
@@ -307,7 +314,8 @@ class Serving:
                 type(observer),
                 self.peer_auth.own_field,
             )
-            return WorkerCaches(origins, config, WorkerPool(setup))
+            listeners = self._node.listeners._replace(on_new_content=self._on_new_content)
+            return WorkerCaches(origins, config, WorkerPool(setup), listeners)
         cluster = self.fill_sources.as_cluster(config.node.zone, self.peer_auth, self._node.peer_tls)
         return EdgeCache(
             origins,
@@ -315,6 +323,7 @@ class Serving:
             observer=observer,
             monsoon=config.monsoon,
             broadcast_path=broadcast_path(config.cache_folders, 0),
+            listeners=self._node.listeners,
         )
 
     def _create_guard(self, verifiers: Verifiers) -> TokenGuard:

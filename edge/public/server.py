@@ -51,7 +51,8 @@ from edge.state.overload.traffic import Traffic
 
 PURGE = "PURGE"
 
-Purge = Callable[[web.BaseRequest, str], Awaitable[web.StreamResponse]]  # with the path inside the cluster
+# Gets the request, and its path inside the cluster.
+PurgeHandler = Callable[[web.BaseRequest, str], Awaitable[web.StreamResponse]]
 AnswerNode = Callable[[Request], Awaitable[Response]]
 
 
@@ -70,7 +71,7 @@ class PublicFeatures:
     not_ready: Callable[[], str] = str  # why this node should get no viewers; empty if it is ready
     on_media: Callable[[Request], None] | None = None  # evaluates the CMCD data of a request for a segment
     health: HealthMeter | None = None
-    purge: Purge | None = None  # answers PURGE requests
+    purge: PurgeHandler | None = None  # answers PURGE requests
     answer_node: AnswerNode | None = None
     request_log: RequestLog | None = None
     observer: Observer = NO_OBSERVER

@@ -63,7 +63,7 @@ async def play(node, http, login):
         node.recorder.add_usage(Usage(time.time() - 1, time.time(), {MAIN: 40}, {MAIN: 10_000_000}))
     target = Target("delhi", (1, 2, 3), True, 900, 200)
     node.rerouter._publish(Reroute(("pune", "jio"), "pune", 16, began, NEVER, 80, Phase.MOVED, (target,)))
-    node.streams._announce_restart(Purge("prefix", "/free/v240/", soft=True))
+    node.streams.announce_restart(Purge("prefix", "/free/v240/", soft=True))
     report = await admin("GET", "report", params={"since": began - 10, "until": began + 20})
     return {"time": time.time(), "session": session, "report": report, "reroutes": node.rerouter.status()}
 

@@ -68,6 +68,8 @@ class Streams:
     clock: Callable[[], float]  # the cache's
     wall: Callable[[], float]  # seconds since 1970
     revalidate: Callable[[Purge], None]  # applies a soft purge at this node
+    announce: Callable[[str, Move], None]  # tells the other nodes
+    on_moved: Callable[[str, Moved], None]  # tells other processes of this node
 
     def __post_init__(self) -> None:
         self.names = TrackedDict[str, str](PATTERNS_MAX)  # by path of a playlist
@@ -84,9 +86,6 @@ class Streams:
         self._unaligned_at = BoundedDict[tuple[str, str], float](PATTERNS_MAX)  # by stream and origin
         self.moved = BoundedDict[str, Moved](PATTERNS_MAX)  # by stream
         self.choices: Sequence[OriginChoice] = ()  # of operators, the newest first
-        self.announce: Callable[[str, Move], None] = lambda *_: None  # tells the other nodes
-        self.announce_restart: Callable[[Purge], None] = lambda _: None  # lets them revalidate, too
-        self.on_moved: Callable[[str, Moved], None] = lambda *_: None  # tells other processes of this node
         self.decided: Counter[str] = Counter()  # moves by reason, and returns
 
     def name_of(self, path: str) -> str:

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
 
+from edge.cache.base import Listeners
 from edge.cache.broadcast_file import broadcast_path
 from edge.cache.cache import EdgeCache
 from edge.cache.purge_log import PurgeLog
@@ -55,10 +56,16 @@ class WorkerCache:
         update: the first one.
         observer: of fills.
         report_now: sends a report before it is due.
+        listeners: are told what the cache notices, except for moves, which go into the report.
     """
 
     def __init__(
-        self, setup: Setup, update: Update, observer: Observer, report_now: Callable[[], None]
+        self,
+        setup: Setup,
+        update: Update,
+        observer: Observer,
+        report_now: Callable[[], None],
+        listeners: Listeners,
     ) -> None:
         assert update.rules
         config = setup.config
@@ -86,8 +93,8 @@ class WorkerCache:
             observer=observer,
             monsoon=config.monsoon,
             broadcast_path=broadcast_path(config.cache_folders, setup.number),
+            listeners=listeners._replace(on_moved=self._on_moved),
         )
-        self.cache.streams.on_moved = self._on_moved
         self.enforcer = CapEnforcer(config.node.name, self.snapshot.caps, VariantIndex())
         self._moves: list[StreamMoved] = []
         self._recorded = 0

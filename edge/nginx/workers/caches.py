@@ -8,7 +8,7 @@ from dataclasses import replace
 from itertools import chain
 
 from edge.cache.backend import Figures
-from edge.cache.base import DEFAULT_PREWARM, NodeCache, PrewarmOptions, PrewarmResult
+from edge.cache.base import DEFAULT_PREWARM, Listeners, NodeCache, PrewarmOptions, PrewarmResult
 from edge.cache.purge import Purge
 from edge.cache.reports import add_report
 from edge.cache.tiers import Tier
@@ -45,13 +45,16 @@ class WorkerCaches(NodeCache):
         origins: of all services. This process checks their health, but fills nothing from them.
         config: all settings.
         workers: of this node.
+        listeners: are told what the workers have noticed.
     """
 
-    def __init__(self, origins: Origins, config: Config, workers: WorkerPool) -> None:
-        super().__init__(origins, config.monsoon, time.time)
+    def __init__(self, origins: Origins, config: Config, workers: WorkerPool, listeners: Listeners) -> None:
+        listeners = listeners._replace(
+            on_moved=lambda stream, moved: workers.tell(StreamMoved(stream, moved))
+        )
+        super().__init__(origins, config.monsoon, time.time, listeners)
         self.workers = workers
         self._has_disk = config.cache.disk_path != ""
-        self.streams.on_moved = lambda stream, moved: workers.tell(StreamMoved(stream, moved))
         self._filled = defaultdict[int, DecayingSum](DecayingSum)  # bytes, by worker
         self._tiers: dict[int, list[Tier]] = {}  # by worker, as last reported
         self._earlier_evictions = Counter[str]()  # of workers that have ended, by tier
@@ -159,7 +162,7 @@ class WorkerCaches(NodeCache):
         for order in report.moves:
             self.streams.follow(order.stream, order.moved)
             self.workers.tell(order)
-            self.streams.announce(order.stream, order.moved.move)
+            self.listeners.announce_move(order.stream, order.moved.move)
         while worker == 0 and self._unrecorded and self._unrecorded[0][0].number <= report.recorded:
             for callback in self._unrecorded.popleft()[1]:
                 callback()

@@ -110,11 +110,11 @@ class Coordinator:
             case LargeFile(target, tag):
                 await self.large_files.add(target, tag)
             case Restart(purge):
-                self.caches.streams.announce_restart(purge)
+                self.caches.listeners.announce_restart(purge)
             case NewContent(purge):
                 if purge.soft:  # other workers may have such objects
                     self.caches.purge(purge, made_by=worker)
-                self.caches.on_new_content(purge)
+                self.caches.listeners.on_new_content(purge)
         return True
 
     def prepare(self, request: Request, response: Response) -> Response:

@@ -246,14 +246,14 @@ class BeginSession(Call[Admission | Response]):
 
 @dataclass(frozen=True, slots=True)
 class NewContent(Call[None]):
-    """To the main process: see `NodeCache.on_new_content`."""
+    """To the main process: see `Listeners.on_new_content`."""
 
     purge: Purge
 
 
 @dataclass(frozen=True, slots=True)
 class Restart(Call[None]):
-    """To the main process: see `Streams.announce_restart`."""
+    """To the main process: see `Listeners.announce_restart`."""
 
     purge: Purge
 

@@ -37,9 +37,6 @@ class PlaylistExchange:
 
     def __post_init__(self) -> None:
         self._cache = self.local.cache
-        self._cache.fills.on_playlist = self._on_filled
-        self._cache.on_new_content = lambda purge: self._tell_main(NewContent(purge))
-        self._cache.streams.announce_restart = lambda purge: self._tell_main(Restart(purge))
         self._purging: set[asyncio.Task[None]] = set()
         self._sending: dict[asyncio.Task[None], str] = {}  # with the target
 
@@ -66,12 +63,14 @@ class PlaylistExchange:
         for task in (*self._purging, *self._sending):
             task.cancel()
 
-    def _tell_main(self, call: NewContent | Restart) -> None:
+    def tell_main(self, call: NewContent | Restart) -> None:
+        """Let the main process act on a purge of this worker's cache."""
         task = asyncio.create_task(self.main.call(call, _WAIT_S))
         self._purging.add(task)
         task.add_done_callback(self._purging.discard)
 
-    def _on_filled(self, fetch: Fetch, result: FillResult) -> None:
+    def on_filled(self, fetch: Fetch, result: FillResult) -> None:
+        """Send a playlist that was just filled to the workers that have its media."""
         key = fetch.key
         stored = result.response
         snapshot = self.local.snapshot

@@ -12,6 +12,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self
 
 from msgspec.structs import replace
 
+from edge.cache.base import Listeners
+from edge.cache.fill import FillResult
+from edge.cache.upstream.fetch import Fetch
 from edge.http.node_urls import NodeUrls
 from edge.model import ConfigError
 from edge.net.children import receive_message
@@ -39,9 +42,11 @@ from edge.nginx.workers.messages import (
     CountViewers,
     Finish,
     GetObject,
+    NewContent,
     NewPlaylist,
     Prewarm,
     Report,
+    Restart,
     Rules,
     Setup,
     Started,
@@ -128,7 +133,14 @@ class Worker:
         self._links = links
         self._lag = LagMeter()
         self._observer = setup.observer.create(config)
-        self._local = WorkerCache(setup, first, self._observer, lambda: self._channel.send(self._report()))
+        listeners = Listeners(
+            announce_restart=lambda purge: self._playlists.tell_main(Restart(purge)),
+            on_new_content=lambda purge: self._playlists.tell_main(NewContent(purge)),
+            on_playlist=self._on_playlist,
+        )
+        self._local = WorkerCache(
+            setup, first, self._observer, lambda: self._channel.send(self._report()), listeners
+        )
         self._locator = Locator(config.routing, must_exist=False)
         folder = SharedFolder(Path(config.nginx.folder))
         self._log = AccessLog(folder.access_log_of(setup.number))
@@ -151,7 +163,7 @@ class Worker:
         counts = self._counter.counts
         self._main = MainProcess(self._channel, Epoch(files.epoch), counts)
         self._responder = FillResponder(setup, self._local, self._main, WriteLog(files.writes), counts)
-        self._playlists = PlaylistExchange(self._local, links, self._channel, counts)
+        self._playlists: PlaylistExchange = PlaylistExchange(self._local, links, self._channel, counts)
         self._editor = Editor(setup.member, NodeUrls(self._local.view, *setup.entry_urls))
         self._access: WorkerAccess | None = None
         if config.may_need_tokens:
@@ -162,6 +174,9 @@ class Worker:
         self._has_started = asyncio.Event()
         self._server = self._create_server(setup)
         self._connections = Connections(self._server.handle)
+
+    def _on_playlist(self, fetch: Fetch, result: FillResult) -> None:
+        self._playlists.on_filled(fetch, result)
 
     def _create_server(self, setup: Setup) -> WorkerServer:
         config = setup.config

@@ -51,8 +51,6 @@ class StreamMonitor:
         self._reported: dict[str, tuple[bool, str]] = {}
         # Moves and restarts that other nodes were not told, and must notice themselves
         self.not_announced = 0
-        self._streams.announce = self._announce_move
-        self._streams.announce_restart = self._announce_restart
         self.events.subscribe(RESTARTS, self._on_restart)
         self.events.subscribe(MOVES, self._on_move)
         self.events.subscribe(ORIGIN_CHOICES, self._on_choice)
@@ -172,7 +170,7 @@ class StreamMonitor:
             if move.to not in origins:
                 ended = replace(move, to="")  # a move to nowhere returns the stream to its usual origin
                 if self._streams.moved[stream].is_own:  # only the node that has made it tells the others
-                    self._announce_move(stream, ended)
+                    self.announce_move(stream, ended)
                 self._streams.apply(stream, ended, for_s=0.0, is_own=False)
 
     def _service_of(self, stream: str) -> tuple[str, list[str]]:
@@ -184,12 +182,14 @@ class StreamMonitor:
         origin = self.cache.origins.by_service.get(name)
         return name, self._streams.origins_of(stream, origin.pool) if origin else []
 
-    def _announce_move(self, stream: str, move: Move) -> None:
+    def announce_move(self, stream: str, move: Move) -> None:
+        """Tell the other nodes of a move that this one has decided."""
         order = StreamMove.decided_in(self.node.member.zone, stream, move)
         if not self.events.try_to_create(MOVES, order, _MOVES_SHARE * self.events_max):
             self.not_announced += 1
 
-    def _announce_restart(self, purge: Purge) -> None:
+    def announce_restart(self, purge: Purge) -> None:
+        """Let the other nodes revalidate the objects of a stream whose encoder has restarted."""
         order = Text(purge.value[1:], purge.what)
         if not self.events.try_to_create(RESTARTS, order, _RESTARTS_SHARE * self.events_max):
             self.not_announced += 1

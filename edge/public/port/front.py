@@ -4,6 +4,7 @@ from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from typing import NamedTuple, Protocol
 
 from edge.cache.backend import Backend
+from edge.cache.purge import Purge
 from edge.config.protection import Protection
 from edge.decide.overload.judge import Strain
 from edge.http.request import Request
@@ -90,6 +91,9 @@ class FrontCache(Backend, Protocol):
 
     def drop_routes(self) -> None:
         """Remove what it has stored about the nodes of viewers: steering manifests and redirects."""
+
+    def on_new_content(self, purge: Purge) -> None:
+        """See `Listeners.on_new_content`."""
 
     def end_leases(self) -> None:
         """Give no decision to further viewers that was made before now."""
