@@ -1,6 +1,7 @@
 """Creates durable events for HTTP requests, at the admin port and by `PURGE` at the public port."""
 
 from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
 from typing import Any
 
 import orjson
@@ -40,36 +41,32 @@ async def create_event_response(
     return web.Response(status=status, body=orjson.dumps(event), content_type="application/json")
 
 
+@dataclass(eq=False, repr=False)
 class PurgeMethod:
     """`PURGE /path` at the public port, as in Varnish and Fastly; `PURGE /folder/*` purges everything below.
 
     It always requires a token of the admin port, because behind nginx every client has a loopback address.
-
-    Args:
-        events: the node's durable events.
-        authorizer: of the admin port.
     """
 
-    def __init__(self, events: DurableEvents, authorizer: Authorizer) -> None:
-        self._events = events
-        self._authorizer = authorizer
+    events: DurableEvents  # the node's durable events
+    authorizer: Authorizer  # of the admin port
 
     async def handle(self, request: web.BaseRequest, path: str) -> web.Response:
         """Purge a path inside the cluster on every node; `Fastly-Soft-Purge: 1` only marks it as stale."""
-        if not self._authorizer.has_tokens:
+        if not self.authorizer.has_tokens:
             text = "PURGE is off: set admin.token_file to enable it\n"
             return web.Response(status=403, text=text)
-        if self._authorizer.tls.requires_client_certificate:
+        if self.authorizer.tls.requires_client_certificate:
             text = "PURGE is off: requests need a client certificate, which this port does not ask for\n"
             return web.Response(status=403, text=text)
-        if refusal := self._authorizer.authorize_for(request, PURGE_METHOD):
+        if refusal := self.authorizer.authorize_for(request, PURGE_METHOD):
             return refusal
         if query := request.rel_url.raw_query_string:
             path = f"{path}?{query}"
         fields = {"prefix": path.removesuffix("*")} if path.endswith("/*") else {"url": path}
         soft = request.headers.get("Fastly-Soft-Purge") == "1"
         response = await create_event_response(
-            self._events, self._events.create_purge, fields | {"soft": soft}, 200
+            self.events, self.events.create_purge, fields | {"soft": soft}, 200
         )
-        self._authorizer.write_audit_entry(request, PURGE_METHOD, response)
+        self.authorizer.write_audit_entry(request, PURGE_METHOD, response)
         return response

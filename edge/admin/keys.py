@@ -7,6 +7,7 @@ POST {"remove": "3f", "force": false} refused while a member needs the key; with
 """
 
 import secrets
+from dataclasses import dataclass
 from typing import Any
 
 from aiohttp import web
@@ -24,42 +25,39 @@ from edge.wire.keys import RING_MAX, fingerprint, key_id, parse_key
 _LIVE = (Status.ALIVE, Status.SUSPECT)
 
 
+@dataclass(eq=False, repr=False)
 class KeysApi:
-    """Shows and changes the gossip keys.
+    """Shows and changes the gossip keys."""
 
-    Args:
-        keyring: manages this node's keys.
-        events: sends changes to the other nodes.
-    """
+    keyring: KeyringManager  # manages this node's keys
+    events: DurableEvents  # sends changes to the other nodes
 
-    def __init__(self, keyring: KeyringManager, events: DurableEvents) -> None:
-        self._keyring = keyring
-        self._keys = keyring.node.keys
-        self._events = events
+    def __post_init__(self) -> None:
+        self._keys = self.keyring.node.keys
 
     async def post(self, request: web.Request, fields: dict[str, Any]) -> web.Response:
         """Answer POST. Responses and logs never contain the body, because it may be a key."""
         if "install" in fields and not _is_private(request):
             text = "a key must not be sent unencrypted; run the command on the node's own machine, or use https\n"
             return web.Response(status=403, text=text)
-        return await create_event_response(self._events, self.apply, fields, 202)
+        return await create_event_response(self.events, self.apply, fields, 202)
 
     def status(self) -> dict[str, Any]:
         """The keys of the cluster, as far as this node knows."""
         keys = self._keys
-        nodes = self._keyring.node.view().nodes
+        nodes = self.keyring.node.view().nodes
         names = sorted(node.member.name for node in nodes if node.member.status is not Status.LEFT)
         key_ids = {name: keys.ids_of(name) for name in names}
         fingerprints = {key_id(key): fingerprint(key) for key in keys.ring.keys}
         foreign = sorted({ident for ids in key_ids.values() for ident in ids if ident not in fingerprints})
         return {
-            "self": self._events.node_name,
-            "cluster": self._keyring.cluster,
-            "file": str(self._keyring.path or ""),
-            "trouble": self._keyring.file_error,
-            "unread": self._keyring.unreadable,
-            "unsaved": self._keyring.unsaved,
-            "saving": self._keyring.is_saving,
+            "self": self.events.node_name,
+            "cluster": self.keyring.cluster,
+            "file": str(self.keyring.path or ""),
+            "trouble": self.keyring.file_error,
+            "unread": self.keyring.unreadable,
+            "unsaved": self.keyring.unsaved,
+            "saving": self.keyring.is_saving,
             "waits": keys.blocked_by(),
             "members": len(names),
             "unreachable": sorted(set(names).difference(self._live_names())),
@@ -76,7 +74,7 @@ class KeysApi:
             ConfigError: the change is impossible, or would lock members out.
             EventRejectedError: the event log is full.
         """
-        if self._keyring.path is None:
+        if self.keyring.path is None:
             hint = "start all nodes with gossip.keys_file, which `edge keygen` creates"
             raise ConfigError("gossip.keys_file", "is not set, so this node uses a public key", hint)
         force = fields.get("force", False)
@@ -87,7 +85,7 @@ class KeysApi:
         else:
             command = self._remove(self._known_id(fields["remove"]), force)
         order = Text(command.name.removeprefix(KEY_COMMANDS.prefix), command.body)
-        return self._events.create(KEY_COMMANDS, order) | {
+        return self.events.create(KEY_COMMANDS, order) | {
             "id": f"{command.key:02x}",
             "status": self.status(),
         }
@@ -110,7 +108,7 @@ class KeysApi:
             problem = f"no keys are known of {', '.join(silent)}"
             raise ConfigError("install", problem, "wait some seconds, or upgrade these nodes")
         nonce = secrets.token_bytes(key_commands.NONCE_BYTES)
-        return key_commands.create_install(key, keys.ring, self._keyring.cluster, nonce)
+        return key_commands.create_install(key, keys.ring, self.keyring.cluster, nonce)
 
     def _use(self, key: int, force: bool) -> KeyCommand:
         if not force and (lacking := self._keys.members_without(key)):
@@ -151,7 +149,7 @@ class KeysApi:
         }
 
     def _live_names(self) -> list[str]:
-        return [node.member.name for node in self._keyring.node.view().nodes if node.member.status in _LIVE]
+        return [node.member.name for node in self.keyring.node.view().nodes if node.member.status in _LIVE]
 
 
 def _is_private(request: web.Request) -> bool:

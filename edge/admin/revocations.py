@@ -1,6 +1,7 @@
 """Handlers for revocations and shared tokens."""
 
 import re
+from dataclasses import dataclass
 
 from aiohttp import web
 
@@ -11,17 +12,12 @@ from edge.node.viewers.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES,
 _NUMBER = re.compile("[0-9]{1,9}")
 
 
+@dataclass(eq=False, repr=False)
 class RevocationsApi:
-    """The handlers.
+    """The handlers."""
 
-    Args:
-        revoker: has the revocations.
-        shared: finds shared tokens.
-    """
-
-    def __init__(self, revoker: Revoker, shared: SharedTokens) -> None:
-        self.revoker = revoker
-        self._shared = shared
+    revoker: Revoker  # has the revocations
+    shared: SharedTokens  # finds shared tokens
 
     async def revocations(self, request: web.Request) -> web.Response:
         """The latest revocations."""
@@ -34,4 +30,4 @@ class RevocationsApi:
             raise ConfigError(
                 "addresses", f"is not a number from 2 to {ADDRESSES_ASKED_MAX}", f"use e.g. {MANY_ADDRESSES}"
             )
-        return web.json_response(await self._shared.search(int(least)))
+        return web.json_response(await self.shared.search(int(least)))

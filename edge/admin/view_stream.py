@@ -8,6 +8,7 @@ import re
 import time
 import zlib
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any
 
 import orjson
@@ -20,27 +21,24 @@ _GZIP_HEADER = b"\x1f\x8b\x08\x00\x00\x00\x00\x00\x00\xff"
 _ACCEPTS_GZIP = re.compile(r"(^|[\s,])gzip(?!\s*;\s*q=0(\.0*)?\s*(,|$))", re.IGNORECASE)
 
 
+@dataclass(eq=False, repr=False)
 class ViewFeed:
-    """Server-sent events with the current view, for any number of clients.
+    """Server-sent events with the current view, for any number of clients."""
 
-    Args:
-        view: returns the current view.
-        now: monotonic, in seconds.
-    """
+    view: Callable[[], dict[str, Any]]  # returns the current view
+    now: Callable[[], float] = time.monotonic  # monotonic, in seconds
 
-    def __init__(self, view: Callable[[], dict[str, Any]], now: Callable[[], float] = time.monotonic) -> None:
-        self._view = view
-        self._now = now
+    def __post_init__(self) -> None:
         self._encoded_at = -REUSE_S
         self._event = b""
         self._compressed = b""
 
     def event(self) -> bytes:
         """The current view as an event."""
-        now = self._now()
+        now = self.now()
         if not self._event or now - self._encoded_at >= REUSE_S:
             self._encoded_at = now
-            self._event = b"event: view\ndata: " + orjson.dumps(self._view()) + b"\n\n"
+            self._event = b"event: view\ndata: " + orjson.dumps(self.view()) + b"\n\n"
             self._compressed = b""
         return self._event
 

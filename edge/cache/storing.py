@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from msgspec.structs import replace
@@ -59,16 +60,14 @@ class NewResponse(NamedTuple):
     storable: bool
 
 
+@dataclass(eq=False, repr=False)
 class ResponseBuilder:
     """Creates stored responses."""
 
-    def __init__(
-        self, settings: CacheSettings, live: LiveStreams, counters: CacheCounters, clock: Callable[[], float]
-    ) -> None:
-        self._settings = settings
-        self._live = live
-        self._counters = counters
-        self._clock = clock
+    settings: CacheSettings
+    live: LiveStreams
+    counters: CacheCounters
+    clock: Callable[[], float]
 
     def create(self, fetch: Fetch, response: UpstreamResponse, completeness: Completeness) -> NewResponse:
         """Create the response to store in place of the stale one. A 304 renews that one (RFC 9111 §4.3.4)."""
@@ -82,7 +81,7 @@ class ResponseBuilder:
         if renewed and not playlist and isinstance(body, bytes) and form in PARSED:  # it was read from disk
             playlist = parse_playlist(body)
         personal = is_personal(status, received, with_credentials=has_credentials(fetch.forwarded))
-        life = None if personal else lifetime(key.target, status, received, playlist, self._settings)
+        life = None if personal else lifetime(key.target, status, received, playlist, self.settings)
         fields: Mapping[str, str] = received
         if renewed and not has_lifetime(received):
             if personal:  # the 304 confirms the body for all viewers, but its fields may be about one
@@ -96,7 +95,7 @@ class ResponseBuilder:
         listed = form in PARSED or is_playlist(key.path, headers)
         if life:
             max_s = playlist_lifetimes_s(key.target, playlist)[1] if listed else math.inf
-            if max_s == ENDED_MAX_S and self._live.has_been_live(key.target):  # its encoder may start again
+            if max_s == ENDED_MAX_S and self.live.has_been_live(key.target):  # its encoder may start again
                 max_s = PLAYLIST_MAX_S
                 life = _shortened(life, PLAYLIST_MAX_S)
             min_s = min(key.service.ttl_min_s, max_s) if status == 200 else 0.0
@@ -115,8 +114,8 @@ class ResponseBuilder:
             body=body,
             etag=headers.get("ETag", ""),
             last_modified=headers.get("Last-Modified", ""),
-            stored_at=self._clock(),
-            initial_age_s=_initial_age_s(fetch, response, self._clock()),
+            stored_at=self.clock(),
+            initial_age_s=_initial_age_s(fetch, response, self.clock()),
             lifetime=life or _USE_ONCE,
             tags=self._tags(received, renewed),
             format=form,
@@ -134,7 +133,7 @@ class ResponseBuilder:
     def _advanced_at(self, playlist: Playlist | None, before: StoredResponse | None) -> float:
         if playlist and before and not has_advanced(timeline_of(playlist), timeline_of(before.playlist)):
             return before.advanced_at
-        return self._clock()
+        return self.clock()
 
     def _for_live_stream(
         self, fetch: Fetch, status: int, life: Lifetime, *, is_explicit: bool
@@ -146,12 +145,12 @@ class ResponseBuilder:
             max_s = NEGATIVE_S if status == 403 else math.inf
             if fetch.expected:
                 max_s = min(NEGATIVE_S, fetch.expected.segment_s / 4)
-            elif self._live.content(fetch.key.target) is not Content.VOD:
+            elif self.live.content(fetch.key.target) is not Content.VOD:
                 max_s = LIVE_NEGATIVE_S
             return Lifetime(min(life.fresh_s, max_s))
         if life.fresh_s <= UNVALIDATED_S and not is_explicit:
             return replace(
-                life, fresh_s=min(life.fresh_s, 2 * self._live.target_s(fetch.key.path) or math.inf)
+                life, fresh_s=min(life.fresh_s, 2 * self.live.target_s(fetch.key.path) or math.inf)
             )
         return life
 
@@ -159,7 +158,7 @@ class ResponseBuilder:
         if renewed and not has_tags(headers):
             return renewed.tags
         tags = parse_tags(headers)
-        self._counters.tags_ignored += tags.ignored
+        self.counters.tags_ignored += tags.ignored
         return tags.valid
 
 

@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import time
 from collections.abc import Callable
-from dataclasses import asdict, replace
+from dataclasses import asdict, dataclass, replace
 from typing import Any
 
 import aiohttp
@@ -145,38 +145,34 @@ async def _print_json_lines(monitor: NodeMonitor, every_s: float, sort: str, sto
     await until_stopped(stop, monitor.run(every_s, lambda: click.echo(orjson.dumps(_to_json(monitor, sort)))))
 
 
+@dataclass(eq=False, repr=False)
 class Screen:
-    """The full-screen display.
+    """The full-screen display."""
 
-    Args:
-        monitor: provides the data.
-        sort: initial order of the nodes.
-        out: the terminal.
-    """
+    monitor: NodeMonitor  # provides the data
+    sort: str  # initial order of the nodes
+    out: Console  # the terminal
 
-    def __init__(self, monitor: NodeMonitor, sort: str, out: Console) -> None:
-        self._monitor = monitor
-        self._sort = sort
-        self._out = out
+    def __post_init__(self) -> None:
         self._redraw = asyncio.Event()
 
     async def run(self, every_s: float, stop: asyncio.Event) -> None:
         """Draw until `stop` is set; restores the terminal afterwards."""
 
         def on_key(key: str) -> None:
-            self._sort = _KEYS.get(key, self._sort)
+            self.sort = _KEYS.get(key, self.sort)
             (stop if key == "q" else self._redraw).set()
 
-        with Live(console=self._out, screen=True, auto_refresh=False) as live, read_keys(on_key):
-            polling = self._monitor.run(every_s, self._redraw.set)
+        with Live(console=self.out, screen=True, auto_refresh=False) as live, read_keys(on_key):
+            polling = self.monitor.run(every_s, self._redraw.set)
             await until_stopped(stop, _run_both(polling, self._draw(live)))
 
     async def _draw(self, live: Live) -> None:
         while True:
             self._redraw.clear()
-            assert self._monitor.snapshot
-            size = TerminalSize(self._out.width, self._out.height)
-            live.update(render(self._monitor.snapshot, self._sort, size, self._monitor.outage), refresh=True)
+            assert self.monitor.snapshot
+            size = TerminalSize(self.out.width, self.out.height)
+            live.update(render(self.monitor.snapshot, self.sort, size, self.monitor.outage), refresh=True)
             try:
                 await asyncio.wait_for(self._redraw.wait(), _DRAW_EVERY_S)
             except TimeoutError:

@@ -4,6 +4,7 @@ import asyncio
 import random
 import time
 from collections.abc import AsyncIterator, Callable, Mapping
+from dataclasses import dataclass
 
 import aiohttp
 import orjson
@@ -21,21 +22,18 @@ _TIMEOUT = aiohttp.ClientTimeout(total=6, sock_connect=3)
 _CONNECTIONS = 2000
 
 
+@dataclass(eq=False, repr=False)
 class Audience:
-    """Viewers who arrive and leave.
+    """Viewers who arrive and leave."""
 
-    Args:
-        context: shared by all viewers.
-        group: runs them.
-    """
+    context: ViewerContext  # shared by all viewers
+    group: asyncio.TaskGroup  # runs them
 
-    def __init__(self, context: ViewerContext, group: asyncio.TaskGroup) -> None:
-        settings = context.settings
+    def __post_init__(self) -> None:
+        settings = self.context.settings
         zones = dict.fromkeys(zone for zone, _ in settings.nodes)
         shares = {zone: settings.shares.get(zone, 0.0) if settings.shares else 1.0 for zone in zones}
         self._zones = assign_zones(shares, settings.viewers)
-        self._context = context
-        self._group = group
         self._tasks: list[asyncio.Task[None]] = []  # of those who watch, in order of arrival
 
     async def follow(self, wanted: AsyncIterator[int]) -> None:
@@ -48,14 +46,14 @@ class Audience:
         while len(self._tasks) > max(0, viewers):
             self._tasks.pop().cancel()
         for number in range(len(self._tasks), min(viewers, len(self._zones))):
-            self._tasks.append(self._group.create_task(self._watch(number)))
+            self._tasks.append(self.group.create_task(self._watch(number)))
 
     async def _watch(self, number: int) -> None:
-        settings = self._context.settings
+        settings = self.context.settings
         zone = self._zones[number]
         if settings.faults_url:
             subscribe(zone, self._zones[:number].count(zone))
-        await Viewer(zone, self._context, random.Random(f"{settings.seed}:{number}")).run()
+        await Viewer(zone, self.context, random.Random(f"{settings.seed}:{number}")).run()
 
 
 def assign_zones(shares: Mapping[str, float], viewers: int) -> list[str]:

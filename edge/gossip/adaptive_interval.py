@@ -5,6 +5,7 @@ that each datagram carries many of them. Events and quick changes of this node's
 """
 
 import math
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from edge.gossip.detection.rtt import RttEstimator
@@ -39,17 +40,14 @@ def stretch_factor(updates_per_member_s: float) -> float:
     return max(1.0, math.sqrt(_BUSY_RATE / max(updates_per_member_s, 1e-6)))
 
 
+@dataclass(eq=False, repr=False)
 class AdaptiveInterval:
-    """Chooses the intervals of one node.
+    """Chooses the intervals of one node."""
 
-    Args:
-        tick_s: minimum and maximum interval of gossip rounds.
-        probe_period_s: minimum and maximum interval of probes.
-    """
+    tick_s: tuple[float, float]  # minimum and maximum interval of gossip rounds
+    probe_period_s: tuple[float, float]  # minimum and maximum interval of probes
 
-    def __init__(self, tick_s: tuple[float, float], probe_period_s: tuple[float, float]) -> None:
-        self._tick_s = tick_s
-        self._probe_period_s = probe_period_s
+    def __post_init__(self) -> None:
         self._step = 0  # index into `_FACTORS`
         self._updates = 0.0  # decaying count
         self._updates_at = 0.0
@@ -87,9 +85,9 @@ class AdaptiveInterval:
         """Return the intervals for a cluster of this size."""
         rate = self.updates_per_member_s(members, now)
         stretch = 1.0 if now < self._fast_until else stretch_factor(rate)
-        tick_min_s = min(self._tick_s[0], _PARTITION_TICK_S) if self.partitioned else self._tick_s[0]
-        tick_s = min(self._tick_s[1], tick_min_s * _FACTORS[self._step] * stretch)
-        period_s = min(self._probe_period_s[1], self._probe_period_s[0] * stretch)
+        tick_min_s = min(self.tick_s[0], _PARTITION_TICK_S) if self.partitioned else self.tick_s[0]
+        tick_s = min(self.tick_s[1], tick_min_s * _FACTORS[self._step] * stretch)
+        period_s = min(self.probe_period_s[1], self.probe_period_s[0] * stretch)
         return Intervals(tick_s, period_s)
 
     def updates_per_member_s(self, members: int, now: float) -> float:

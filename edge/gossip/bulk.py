@@ -48,19 +48,15 @@ class BulkFetch:
     deadline: float  # in the engine's monotonic time, seconds
 
 
+@dataclass(eq=False, repr=False)
 class Bulk:
-    """Decides on bulk syncs, and applies the received records.
+    """Decides on bulk syncs, and applies the received records."""
 
-    Args:
-        core: shared state.
-        digests: returns the present digests of all buckets.
-        apply: applies a record in the same way as one from a datagram.
-    """
+    core: Core
+    digests: Callable[[], bytes]  # returns the present digests of all buckets
+    apply: Apply  # applies a record in the same way as one from a datagram
 
-    def __init__(self, core: Core, digests: Callable[[], bytes], apply: Apply) -> None:
-        self._core = core
-        self._digests = digests
-        self._apply = apply
+    def __post_init__(self) -> None:
         self._candidates: dict[Address, None] = {}  # peers that have many records that this node lacks
         self._wanted_since = 0.0
         self._timer: Timer | None = None  # for the next request, or the timeout of the present one
@@ -83,7 +79,7 @@ class Bulk:
         Returns:
             False if bulk syncs are disabled or paused, so that datagrams must fetch the records.
         """
-        core = self._core
+        core = self.core
         if not self.busy:
             if not core.config.bulk_from or now < self._not_before:
                 return False
@@ -99,7 +95,7 @@ class Bulk:
 
     def frame(self, fetch: BulkFetch, data: bytes, now: float) -> bool:
         """Apply one frame of the answer. If this returns False, the caller must end the transfer."""
-        core = self._core
+        core = self.core
         if fetch is not self._current:
             return False
         core.counters.bulk_bytes_received += len(data)
@@ -121,23 +117,23 @@ class Bulk:
         """The answer is complete."""
         if fetch is not self._current:
             return
-        self._core.counters.bulk_done += 1
-        self._finish(now, changed=self._digests() != self._digests_before)
+        self.core.counters.bulk_done += 1
+        self._finish(now, changed=self.digests() != self._digests_before)
 
     def failed(self, fetch: BulkFetch, now: float) -> None:
         """The transfer has failed. Received records are kept, and another candidate is asked."""
         if fetch is not self._current:
             return
-        self._core.counters.bulk_failed += 1
+        self.core.counters.bulk_failed += 1
         self._current = None
         self._candidates.pop(fetch.peer, None)
-        self._schedule(now + self._core.rng.uniform(0, _SPREAD_S), self._request)
+        self._schedule(now + self.core.rng.uniform(0, _SPREAD_S), self._request)
 
     def turned_away(self, fetch: BulkFetch, retry_s: float, hints: bytes, now: float) -> None:
         """The server is busy. `hints` is a frame with members that can be asked instead; it may be empty."""
         if fetch is not self._current:
             return
-        core = self._core
+        core = self.core
         core.counters.bulk_turned_away += 1
         self._current = None
         del self._candidates[fetch.peer]
@@ -153,9 +149,9 @@ class Bulk:
         if member is None or now - self._wanted_since > _SEARCH_S:
             self._finish(now, changed=False)
             return
-        core = self._core
+        core = self.core
         core.counters.bulk_asked += 1
-        self._digests_before = self._digests()
+        self._digests_before = self.digests()
         self._received_bytes = 0
         request = BulkRequest(core.name, member.name, generation_of(member.incarnation), self._digests_before)
         self._serial += 1
@@ -171,7 +167,7 @@ class Bulk:
 
     def _choose(self) -> Member | None:
         """Return a random live candidate with an admin port, in this node's zone if there is one."""
-        core = self._core
+        core = self.core
         known = [
             peer.member
             for address in self._candidates
@@ -195,22 +191,22 @@ class Bulk:
 
     def _apply_records(self, records: list[BulkRecord], peer: Address, now: float) -> None:
         """Apply records without forwarding them, because all other nodes have them or fetch them, too."""
-        self._core.suppress_rebroadcast = True
+        self.core.suppress_rebroadcast = True
         try:
             for record in records:
-                self._apply(record, peer, now)
+                self.apply(record, peer, now)
         finally:
-            self._core.suppress_rebroadcast = False
+            self.core.suppress_rebroadcast = False
 
     def _add_hints(self, hints: bytes, peer: Address, now: float) -> None:
         try:
-            records = decode_records(self._core.keys.decryptor.decrypt(hints)) if hints else []
+            records = decode_records(self.core.keys.decryptor.decrypt(hints)) if hints else []
         except DecodeError as error:
-            self._core.counters.dropped[error.reason] += 1
+            self.core.counters.dropped[error.reason] += 1
             return
         self._apply_records(records, peer, now)
         for record in records:
-            if isinstance(record, Announce) and record.member.name != self._core.name:
+            if isinstance(record, Announce) and record.member.name != self.core.name:
                 self._add_candidate(record.member.address)
 
     def _add_candidate(self, peer: Address) -> None:
@@ -225,11 +221,11 @@ class Bulk:
         self._candidates.clear()
         if changed:
             self._pause_s = _PAUSE_MIN_S
-        self._not_before = now + self._core.jitter(self._pause_s)
+        self._not_before = now + self.core.jitter(self._pause_s)
         self._pause_s = min(_PAUSE_MAX_S, 2 * self._pause_s)
 
     def _schedule(self, when: float | None, action: Action) -> None:
         """Replace the timer; None only cancels it."""
         if self._timer:
             self._timer.cancel()
-        self._timer = None if when is None else self._core.timers.at(when, action)
+        self._timer = None if when is None else self.core.timers.at(when, action)

@@ -1,5 +1,7 @@
 """At the start of a node whose cache outlived the last process: learn of missed purges, or revalidate everything."""
 
+from dataclasses import dataclass
+
 from edge.gossip.core import Core
 from edge.gossip.joiner import Joiner
 from edge.gossip.purge_sync import PurgeSync
@@ -15,23 +17,17 @@ _ASKED_MAX = 8  # members; the load rows of the others show whether they have mo
 _CHECK_EVERY_S = 0.02
 
 
+@dataclass(eq=False, repr=False)
 class CatchUp:
-    """Decides when this node has learned all that it can.
+    """Decides when this node has learned all that it can."""
 
-    Args:
-        core: shared state.
-        purges: gets a gap if the node cannot catch up.
-        purge_sync: asks the peers.
-        sync: knows whether all members and durable events have arrived.
-        joiner: knows whether seeds are missing.
-    """
+    core: Core
+    purges: Purges  # gets a gap if the node cannot catch up
+    purge_sync: PurgeSync  # asks the peers
+    sync: Sync  # knows whether all members and durable events have arrived
+    joiner: Joiner  # knows whether seeds are missing
 
-    def __init__(self, core: Core, purges: Purges, purge_sync: PurgeSync, sync: Sync, joiner: Joiner) -> None:
-        self._core = core
-        self._purges = purges
-        self._purge_sync = purge_sync
-        self._sync = sync
-        self._joiner = joiner
+    def __post_init__(self) -> None:
         self._asked: dict[str, None] = {}
         self._started_at = 0.0
         self._had_peers = False
@@ -43,24 +39,24 @@ class CatchUp:
         self._started_at = now
         self._had_peers = had_peers
         if is_needed:
-            self._core.timers.at(now, self._check)
+            self.core.timers.at(now, self._check)
         else:
-            self.serial = self._purges.streams.serial
+            self.serial = self.purges.streams.serial
 
     def _check(self, now: float) -> None:
-        core = self._core
+        core = self.core
         waited_s = now - self._started_at
         members = core.others(Status.ALIVE, Status.SUSPECT)
         for member in members:
             if len(self._asked) < _ASKED_MAX and member.name not in self._asked:
                 self._asked[member.name] = None
-                self._purge_sync.ask(member.address, now)
-        has_answers = self._purge_sync.completed > 0 if self._asked else bool(members)
-        knows_all = self._sync.was_equal and (self._joiner.knows_all_seeds or waited_s >= SEEDS_PATIENCE_S)
-        is_done = self._purge_sync.is_idle or (waited_s >= IDLE_PATIENCE_S and not self._purge_sync.is_asking)
+                self.purge_sync.ask(member.address, now)
+        has_answers = self.purge_sync.completed > 0 if self._asked else bool(members)
+        knows_all = self.sync.was_equal and (self.joiner.knows_all_seeds or waited_s >= SEEDS_PATIENCE_S)
+        is_done = self.purge_sync.is_idle or (waited_s >= IDLE_PATIENCE_S and not self.purge_sync.is_asking)
         if is_done and has_answers and (knows_all or waited_s >= PATIENCE_S):
             self._end("", "", now)
-        elif self._purge_sync.is_idle and waited_s >= PATIENCE_S:
+        elif self.purge_sync.is_idle and waited_s >= PATIENCE_S:
             # Soft, because a node that is cut off may have lost the origin too, and stale objects then help.
             self._end(SOFT if self._had_peers or members else "", "no other node answers", now)
         elif waited_s >= CATCH_UP_MAX_S:
@@ -70,7 +66,7 @@ class CatchUp:
 
     def _end(self, gap: str, reason: str, now: float) -> None:
         if gap:
-            self._purges.add_gap(gap, self._started_at)
+            self.purges.add_gap(gap, self._started_at)
             text = f"this node cannot learn which purges it has missed, because {reason}"
-            self._core.emit("purges", self._core.name, text, now)
-        self.serial = self._purges.streams.serial
+            self.core.emit("purges", self.core.name, text, now)
+        self.serial = self.purges.streams.serial

@@ -5,6 +5,7 @@ with two nodes that disagree, the time runs on as it is.
 """
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from statistics import median_low
 
 from edge.gossip.core import Core
@@ -15,24 +16,21 @@ _PEERS_MAX = 16  # the ones that were probed last
 _STEP_MIN_S = 5.0
 
 
+@dataclass(eq=False, repr=False)
 class ClusterClock:
-    """Sets `Core.cluster_offset_s`. Offsets are Unix time minus this node's monotonic time.
+    """Sets `Core.cluster_offset_s`. Offsets are Unix time minus this node's monotonic time."""
 
-    Args:
-        core: shared state.
-        on_step: called with the seconds by which the time has jumped, and `now`.
-    """
+    core: Core
+    on_step: Callable[[float, float], None]  # called with the seconds by which the time has jumped, and `now`
 
-    def __init__(self, core: Core, on_step: Callable[[float, float], None]) -> None:
-        self._core = core
-        self._on_step = on_step
+    def __post_init__(self) -> None:
         self._offsets = BoundedDict[str, float](_PEERS_MAX)
         self._is_disputed = False  # not all clocks agree
         self._is_wrong = False  # this node's is not one of a majority
 
     def set_own(self, offset_s: float, now: float) -> None:
         """This node's clock was read again."""
-        core = self._core
+        core = self.core
         step_s = offset_s - core.wall_offset_s
         core.wall_offset_s = offset_s
         for peer in core.members.all_peers():
@@ -43,12 +41,12 @@ class ClusterClock:
     def on_probe(self, name: str, offset_s: float, now: float) -> None:
         """A probe has read the clock of a peer."""
         self._offsets.put(name, offset_s)
-        if self._is_disputed or abs(offset_s - self._core.wall_offset_s) > TOLERANCE_S:
+        if self._is_disputed or abs(offset_s - self.core.wall_offset_s) > TOLERANCE_S:
             self._update(now)
 
     def _update(self, now: float) -> None:
-        core = self._core
-        own_s = self._core.wall_offset_s
+        core = self.core
+        own_s = self.core.wall_offset_s
         offsets = [own_s, *(offset for name, offset in self._offsets.items() if core.members.is_alive(name))]
         agreeing = _count_near(offsets, own_s)
         middle_s = median_low(offsets)
@@ -68,7 +66,7 @@ class ClusterClock:
             core.emit("clock-ok", core.name, "this node's clock no longer differs from most others", now)
         self._is_wrong = is_wrong
         if abs(core.cluster_offset_s - before_s) > _STEP_MIN_S:
-            self._on_step(core.cluster_offset_s - before_s, now)
+            self.on_step(core.cluster_offset_s - before_s, now)
 
 
 def _count_near(offsets: list[float], offset_s: float) -> int:

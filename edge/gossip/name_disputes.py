@@ -5,6 +5,7 @@ first one.
 """
 
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from edge.gossip.core import Core
 from edge.gossip.name_guard import NameGuard
@@ -17,30 +18,17 @@ _PRESENT = (Status.ALIVE, Status.SUSPECT)
 OnRecord = Callable[[Member, Address | None, float], None]  # record, its sender, time
 
 
+@dataclass(eq=False, repr=False)
 class NameDisputes:
-    """Handles records that describe another process with this node's name.
+    """Handles records that describe another process with this node's name."""
 
-    Args:
-        core: shared state.
-        names: finds out whether a process answers.
-        on_other_run: called with a record of a process that does not answer, or that keeps the name.
-        on_first_answers: called with the record of an earlier process that still answers, so that this one must end.
-        raise_generation: gives this node's record a newer generation than that of a process that has ended.
-    """
-
-    def __init__(
-        self,
-        core: Core,
-        names: NameGuard,
-        on_other_run: OnRecord,
-        on_first_answers: Callable[[Member, float], None],
-        raise_generation: Callable[[int, float], None],
-    ) -> None:
-        self._core = core
-        self._names = names
-        self._on_other_run = on_other_run
-        self._on_first_answers = on_first_answers
-        self._raise_generation = raise_generation
+    core: Core
+    names: NameGuard  # finds out whether a process answers
+    on_other_run: OnRecord  # called with a record of a process that does not answer, or that keeps the name
+    # Called with the record of an earlier process that still answers, so that this one must end.
+    on_first_answers: Callable[[Member, float], None]
+    # Gives this node's record a newer generation than that of a process that has ended.
+    raise_generation: Callable[[int, float], None]
 
     def handles(self, member: Member, source: Address | None, now: float, *, started: bool) -> bool:
         """Check a record with this node's name if another process at another address may have it.
@@ -51,7 +39,7 @@ class NameDisputes:
             now: the time.
             started: whether this node has been a member for some time.
         """
-        me = self._core.me
+        me = self.core.me
         if member.address == me.address:
             return False
         ahead = generation_of(member.incarnation) - generation_of(me.incarnation)
@@ -60,20 +48,20 @@ class NameDisputes:
             self._check_first(member, source, now)
             return True
         if not is_first and (ahead == 0 or started):
-            self._core.timers.at(now + _SECOND_S, lambda now: self._check_second(member, now))
+            self.core.timers.at(now + _SECOND_S, lambda now: self._check_second(member, now))
             return True
         return False
 
     def _check_first(self, first: Member, source: Address | None, now: float) -> None:
         def on_result(answered: bool, now: float) -> None:
             if answered:
-                self._on_first_answers(first, now)
+                self.on_first_answers(first, now)
             elif self._is_as_old(first):
                 self._take_back(first, now)
             else:
-                self._on_other_run(first, source, now)
+                self.on_other_run(first, source, now)
 
-        self._names.check(first, on_result, now)
+        self.names.check(first, on_result, now)
 
     def _check_second(self, second: Member, now: float) -> None:
         def on_result(answered: bool, now: float) -> None:
@@ -81,16 +69,16 @@ class NameDisputes:
                 self._take_back(second, now)
             elif self._is_as_old(second):
                 # It does not know this process yet.
-                self._core.outbox.send(second.address, encode_record(self._core.me))
+                self.core.outbox.send(second.address, encode_record(self.core.me))
             else:
-                self._on_other_run(second, None, now)
+                self.on_other_run(second, None, now)
 
-        self._names.check(second, on_result, now)
+        self.names.check(second, on_result, now)
 
     def _is_as_old(self, member: Member) -> bool:
-        return generation_of(member.incarnation) == generation_of(self._core.me.incarnation)
+        return generation_of(member.incarnation) == generation_of(self.core.me.incarnation)
 
     def _take_back(self, member: Member, now: float) -> None:
         """Replace the record of a process that has ended."""
-        if (generation := generation_of(member.incarnation)) >= generation_of(self._core.me.incarnation):
-            self._raise_generation(generation + 1, now)
+        if (generation := generation_of(member.incarnation)) >= generation_of(self.core.me.incarnation):
+            self.raise_generation(generation + 1, now)

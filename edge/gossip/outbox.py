@@ -1,5 +1,7 @@
 """Packs messages into datagrams: first those for one peer, then as many queued updates as fit."""
 
+from dataclasses import dataclass
+
 from edge.gossip.broadcast import Broadcasts, Selection
 from edge.gossip.counters import Counters
 from edge.model import Address
@@ -14,29 +16,19 @@ _MARGIN = 0.97  # because a payload that turns out too large must be compressed 
 _SHRINK = 0.9
 
 
+@dataclass(eq=False, repr=False)
 class Outbox:
-    """Collects messages by peer until `flush`.
+    """Collects messages by peer until `flush`."""
 
-    Args:
-        encryptor: for the datagrams.
-        broadcasts: updates that fill free space.
-        counters: of the node.
-        datagram_max: size of a datagram, bytes. A single message that does not fit goes alone, up to
-            `DATAGRAM_MAX_BYTES`, which every node accepts.
-    """
+    encryptor: Encryptor  # for the datagrams
+    broadcasts: Broadcasts  # updates that fill free space
+    counters: Counters  # of the node
+    # Size of a datagram, bytes. A single message that does not fit goes alone, up to
+    # `DATAGRAM_MAX_BYTES`, which every node accepts.
+    datagram_max: int = DATAGRAM_MAX_BYTES
 
-    def __init__(
-        self,
-        encryptor: Encryptor,
-        broadcasts: Broadcasts,
-        counters: Counters,
-        datagram_max: int = DATAGRAM_MAX_BYTES,
-    ) -> None:
-        self._datagram_max = datagram_max
-        self.body_max = datagram_max - OVERHEAD_BYTES
-        self._encryptor = encryptor
-        self._broadcasts = broadcasts
-        self._counters = counters
+    def __post_init__(self) -> None:
+        self.body_max = self.datagram_max - OVERHEAD_BYTES
         self._messages: dict[Address, list[bytes]] = {}
         # Peers that get updates of all classes, and whether they are in another region.
         self._gossip_peers: dict[Address, bool] = {}
@@ -49,7 +41,7 @@ class Outbox:
             if len(message) <= MESSAGE_MAX_BYTES:
                 queued.append(message)
             else:
-                self._counters.oversize += 1
+                self.counters.oversize += 1
 
     def send_gossip(self, address: Address, *messages: bytes, other_region: bool = False) -> None:
         """Queue messages for one peer. Free space in the datagram is filled with updates of all classes.
@@ -76,7 +68,7 @@ class Outbox:
 
     def _pack(self, messages: list[bytes], start: int, address: Address) -> tuple[bytes, int]:
         """Return one datagram with messages from `start` on, and their number."""
-        broadcasts = self._broadcasts
+        broadcasts = self.broadcasts
         other_region = self._gossip_peers.get(address)  # None: only urgent updates
         budget = int(self.body_max * _MARGIN / self._ratio)
         while True:
@@ -98,16 +90,16 @@ class Outbox:
             payload = join(
                 direct + [message for message in broadcasts.messages(updates) if message not in direct]
             )
-            frame = self._encryptor.encrypt(payload, address)
-            if len(frame) <= self._datagram_max or (end == start + 1 and not updates.batches):
+            frame = self.encryptor.encrypt(payload, address)
+            if len(frame) <= self.datagram_max or (end == start + 1 and not updates.batches):
                 break
             broadcasts.restore(updates)
             budget = int(min(budget, len(payload)) * _SHRINK)
         self._update_ratio(len(frame) - OVERHEAD_BYTES, len(payload))
         broadcasts.mark_sent(updates)
-        self._counters.datagrams_sent += 1
-        self._counters.bytes_sent += len(frame)
-        self._counters.payload_bytes_sent += len(payload)
+        self.counters.datagrams_sent += 1
+        self.counters.bytes_sent += len(frame)
+        self.counters.payload_bytes_sent += len(payload)
         return frame, end - start
 
     def _update_ratio(self, compressed: int, plain: int) -> None:

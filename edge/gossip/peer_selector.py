@@ -13,6 +13,7 @@ away. So do the regions in `gossip.partner_regions`.
 import hashlib
 import random
 from collections.abc import Callable
+from dataclasses import dataclass
 from enum import Enum, auto
 
 from edge.gossip.members import MemberTable
@@ -40,30 +41,17 @@ class _Scope(Enum):
     OTHER_REGIONS = auto()
 
 
+@dataclass(eq=False, repr=False)
 class PeerSelector:
-    """Goes through the peers of the own zone, through all others, and through other regions in separate rounds.
+    """Goes through the peers of the own zone, through all others, and through other regions in separate rounds."""
 
-    Args:
-        members: the member table.
-        me: returns this node's own record.
-        far_share: share of the gossip that goes to other zones, 0 to 1; with 1 zones are ignored.
-        rng: shuffles the rounds.
-        regions: whether other regions are separate.
-    """
+    members: MemberTable
+    me: Callable[[], Member]  # returns this node's own record
+    far_share: float  # share of the gossip that goes to other zones, 0 to 1; with 1 zones are ignored
+    rng: random.Random  # shuffles the rounds
+    regions: Regions  # whether other regions are separate
 
-    def __init__(
-        self,
-        members: MemberTable,
-        me: Callable[[], Member],
-        far_share: float,
-        rng: random.Random,
-        regions: Regions,
-    ) -> None:
-        self._members = members
-        self._me = me
-        self._far_share = far_share
-        self._rng = rng
-        self._regions = regions
+    def __post_init__(self) -> None:
         self._rounds: dict[_Scope, list[str]] = {scope: [] for scope in _Scope}  # the rest of each
         self._other_region_due = 0.0  # likewise for other regions
         self._far_due = 0.0  # rises by `_share` with each selection; from 1 on another zone is due
@@ -71,7 +59,7 @@ class PeerSelector:
 
     def next(self) -> Member | None:
         """Return the next peer, or None if there is none."""
-        if self._regions.are_summed:
+        if self.regions.are_summed:
             self._other_region_due += OTHER_REGIONS_SHARE
             if self._other_region_due >= 1:
                 self._other_region_due -= 1
@@ -90,7 +78,7 @@ class PeerSelector:
     def add(self, member: Member) -> None:
         """Insert a new member at a random place of the present round (SWIM §4.3), so that it gets gossip soon."""
         names = self._rounds[self._scope_of(member)]
-        names.insert(self._rng.randrange(len(names) + 1), member.name)
+        names.insert(self.rng.randrange(len(names) + 1), member.name)
 
     def _next_in_round(self, scope: _Scope) -> Member | None:
         for new_round in (False, True):
@@ -98,50 +86,50 @@ class PeerSelector:
                 self._start_round(scope)
             names = self._rounds[scope]
             while names:
-                peer = self._members.get(names.pop())
+                peer = self.members.get(names.pop())
                 if not peer or peer.member.status not in _PRESENT or peer.partitioned:
                     continue
                 # The round may have begun before the cluster became large.
-                if self._regions.is_other(peer.member.name) == (scope is _Scope.OTHER_REGIONS):
+                if self.regions.is_other(peer.member.name) == (scope is _Scope.OTHER_REGIONS):
                     return peer.member
         return None
 
     def _start_round(self, scope: _Scope) -> None:
-        me = self._me()
-        peers = self._members.peers()
+        me = self.me()
+        peers = self.members.peers()
         if scope is _Scope.OTHER_REGIONS:
             peers = [peer for peer in peers if peer.member.region != me.region]
-        elif self._regions.are_summed:
-            peers = [peer for name in self._regions.own if (peer := self._members.get(name))]
+        elif self.regions.are_summed:
+            peers = [peer for name in self.regions.own if (peer := self.members.get(name))]
         reachable = [peer.member for peer in peers if not peer.partitioned]
         members = [member for member in reachable if member.status in _PRESENT and member.name != me.name]
         near = [member.name for member in members if member.zone == me.zone]
-        uses_zones = self._far_share < 1 and len(near) >= ZONE_PEERS_MIN
+        uses_zones = self.far_share < 1 and len(near) >= ZONE_PEERS_MIN
         names = near if uses_zones else []
         if scope is _Scope.OTHER_REGIONS:
             names = self._with_preferred(members)
         elif scope is _Scope.OTHER_ZONES:
             far = [member for member in members if member.zone != me.zone]
             names = self._with_preferred(far) if uses_zones else [member.name for member in members]
-        self._rng.shuffle(names)
+        self.rng.shuffle(names)
         self._rounds[scope] = names
         if scope is not _Scope.OTHER_REGIONS:
             self._share = self._far_share_of(me.name, near) if uses_zones else 1.0
 
     def _with_preferred(self, members: list[Member]) -> list[str]:
         """Return the names for a round, preferred ones twice."""
-        preferred = [member.name for member in members if self._regions.is_preferred(member)]
+        preferred = [member.name for member in members if self.regions.is_preferred(member)]
         return [member.name for member in members] + preferred
 
     def _far_share_of(self, name: str, near: list[str]) -> float:
         if len(near) < BRIDGES_FROM:
-            return self._far_share
-        return min(1.0, 2 * self._far_share) if is_bridge(name, near) else 0.0
+            return self.far_share
+        return min(1.0, 2 * self.far_share) if is_bridge(name, near) else 0.0
 
     def _scope_of(self, member: Member) -> _Scope:
-        if self._regions.is_other(member.name):
+        if self.regions.is_other(member.name):
             return _Scope.OTHER_REGIONS
-        return _Scope.ZONE if self._share < 1 and member.zone == self._me().zone else _Scope.OTHER_ZONES
+        return _Scope.ZONE if self._share < 1 and member.zone == self.me().zone else _Scope.OTHER_ZONES
 
 
 def _weight(name: str) -> bytes:

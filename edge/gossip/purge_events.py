@@ -5,6 +5,7 @@ event log free.
 """
 
 from collections import deque
+from dataclasses import dataclass
 from itertools import islice, takewhile
 
 from edge.gossip.core import Core
@@ -19,22 +20,17 @@ _COPIES_PER_S = 15.0  # nodes distrust one that creates 256 events in 10 s
 _COPIES_BURST = 75.0
 
 
+@dataclass(eq=False, repr=False)
 class PurgeEvents:
-    """Makes the copies while they are needed.
+    """Makes the copies while they are needed."""
 
-    Args:
-        core: shared state.
-        purges: has the records.
-        events: gets the copies.
-        log: has the durable events.
-    """
+    core: Core
+    purges: Purges  # has the records
+    events: Events  # gets the copies
+    log: EventLog  # has the durable events
 
-    def __init__(self, core: Core, purges: Purges, events: Events, log: EventLog) -> None:
-        self._core = core
-        self._purges = purges
-        self._events = events
-        self._log = log
-        self._events_max = core.config.events_max - core.config.events_max // 8
+    def __post_init__(self) -> None:
+        self._events_max = self.core.config.events_max - self.core.config.events_max // 8
         self._waiting: deque[PurgeRecord] = deque(maxlen=self._events_max)
         self._rate = TokenBucket(_COPIES_PER_S, _COPIES_BURST, 0.0)
         # The members that need copies, at a version of the member table.
@@ -43,12 +39,12 @@ class PurgeEvents:
 
     def start(self, now: float) -> None:
         """Copy regularly, for members that appear or get lost after a purge."""
-        self._core.timers.at(now + _COPY_EVERY_S, self.start)
+        self.core.timers.at(now + _COPY_EVERY_S, self.start)
         self.copy(now)
 
     def copy_of(self, record: PurgeRecord) -> Durable | None:
         """The event in the log that stands for a record."""
-        event = self._log.get(EventKind.PURGE, event_key(record.key))
+        event = self.log.get(EventKind.PURGE, event_key(record.key))
         return event if event and (event.origin, event.at) == (record.origin, record.at) else None
 
     def on_event(self, event: Durable, now: float) -> None:
@@ -58,11 +54,11 @@ class PurgeEvents:
 
     def copy(self, now: float) -> None:
         """Copy the purges that such members may lack, as far as the pace allows."""
-        streams = self._purges.streams
+        streams = self.purges.streams
         if not streams.serial or not (members := self._needing()):
             self._waiting.clear()
             return
-        after = max(self._copied, min(self._purges.applied_up_to(member.name) for member in members))
+        after = max(self._copied, min(self.purges.applied_up_to(member.name) for member in members))
         newer = takewhile(lambda entry: entry.serial > after, streams.newest_first())
         records = list(islice((entry.record for entry in newer if entry.record.is_purge), self._events_max))
         self._waiting += reversed(records)
@@ -72,13 +68,13 @@ class PurgeEvents:
             event = Durable(
                 EventKind.PURGE, event_key(record.key), record.at, record.origin, record.ttl_s, record.body
             )
-            if len(self._log) >= self._events_max and self._log.get(event.kind, event.key) is None:
-                self._log.refused += 1
+            if len(self.log) >= self._events_max and self.log.get(event.kind, event.key) is None:
+                self.log.refused += 1
             else:
-                self._events.add_copy(event, now)
+                self.events.add_copy(event, now)
 
     def _needing(self) -> list[Member]:
-        core = self._core
+        core = self.core
         if self._members[0] != core.members.version:
             members = [
                 peer.member
@@ -91,7 +87,7 @@ class PurgeEvents:
         return self._members[1]
 
     def _has_backup(self, member: Member) -> bool:
-        return bool(member.backup and self._core.me.backup)
+        return bool(member.backup and self.core.me.backup)
 
 
 def event_key(key: str) -> str:

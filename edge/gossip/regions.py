@@ -13,6 +13,7 @@ Each node decides for itself, so nodes may disagree, or belong to a version that
 
 import zlib
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from edge.gossip.members import MemberTable
 from edge.model import REPORT_STEPS_PER_S, Member, Status
@@ -23,21 +24,15 @@ DETAIL_EVERY_S = 30
 _DETAIL_STEPS = DETAIL_EVERY_S * REPORT_STEPS_PER_S
 
 
+@dataclass(eq=False, repr=False)
 class Regions:
-    """Groups the members by region.
+    """Groups the members by region."""
 
-    Args:
-        members: the member table.
-        me: returns this node's own record.
-        partners: regions that get more gossip.
-    """
+    members: MemberTable
+    me: Callable[[], Member]  # returns this node's own record
+    partners: tuple[str, ...] = ()  # regions that get more gossip
 
-    def __init__(
-        self, members: MemberTable, me: Callable[[], Member], partners: tuple[str, ...] = ()
-    ) -> None:
-        self._members = members
-        self._me = me
-        self._partners = partners
+    def __post_init__(self) -> None:
         self._grouped_version = -1
         self._region = ""
         self.near = 0  # members of the own region that are alive, if `are_summed`, else 0
@@ -48,19 +43,19 @@ class Regions:
 
     def update(self) -> None:
         """Group the members anew if any has changed."""
-        if self._grouped_version == self._members.version:
+        if self._grouped_version == self.members.version:
             return
-        self._grouped_version = self._members.version
-        self._region = self._me().region
-        near = self._members.counts.by_region[self._region]
+        self._grouped_version = self.members.version
+        self._region = self.me().region
+        near = self.members.counts.by_region[self._region]
         # Also suspects: a region that is cut off remains one of a large cluster.
-        others = self._members.count(Status.ALIVE) + self._members.count(Status.SUSPECT) - near
+        others = self.members.count(Status.ALIVE) + self.members.count(Status.SUSPECT) - near
         self.are_summed = bool(self._region) and near >= REGION_MIN and others >= OTHERS_FROM
         self.near = near if self.are_summed else 0
         self.reporters = {}
         self.own = []
         if self.are_summed:
-            present = self._members.select((Status.ALIVE, Status.SUSPECT), exclude="")
+            present = self.members.select((Status.ALIVE, Status.SUSPECT), exclude="")
             self.own = [member.name for member in present if member.region == self._region]
             self.reporters = _choose_reporters(present)
 
@@ -68,16 +63,16 @@ class Regions:
         """Whether a member is in another region that is known by its sums. Unknown members count as near."""
         if not self.are_summed:
             return False
-        peer = self._members.get(name)
+        peer = self.members.get(name)
         return peer is not None and peer.member.region != self._region
 
     def is_preferred(self, member: Member) -> bool:
         """Whether a member outside the own zone gets more gossip than others."""
-        return member.region in self._partners or (bool(member.isp) and member.isp == self._me().isp)
+        return member.region in self.partners or (bool(member.isp) and member.isp == self.me().isp)
 
     def is_reporter(self, name: str) -> bool:
         """Whether a member publishes the sums of its region."""
-        peer = self._members.get(name)
+        peer = self.members.get(name)
         return peer is not None and self.reporters.get(peer.member.region) == name
 
 

@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from msgspec import structs
 
@@ -18,21 +18,18 @@ from edge.state.view import ClusterView, Link, NodeView, mark_failing
 _OTHER_REGIONS_EVERY_S = 1.0
 
 
+@dataclass(eq=False, repr=False)
 class ViewBuilder:
     """Builds a view after each change.
 
     In a large cluster the members of other regions are built only once a second, unless their status changes.
-
-    Args:
-        core: shared state.
-        region_sums: the sums of each region.
-        partitions: detects partitions.
     """
 
-    def __init__(self, core: Core, region_sums: RegionSums, partitions: PartitionDetector) -> None:
-        self._core = core
-        self._region_sums = region_sums
-        self._partitions = partitions
+    core: Core
+    region_sums: RegionSums  # the sums of each region
+    partitions: PartitionDetector  # detects partitions
+
+    def __post_init__(self) -> None:
         self._view: ClusterView | None = None
         self._others: dict[str, NodeView] = {}  # in other regions
         self._others_until = -math.inf
@@ -41,18 +38,18 @@ class ViewBuilder:
 
     def view(self, reports_version: int, now: float) -> ClusterView:
         """Return the cluster as this node knows it. `reports_version` rises with every new report."""
-        core = self._core
-        partitions = self._partitions
+        core = self.core
+        partitions = self.partitions
         version = core.version + reports_version + partitions.version
         if self._view is None or self._view.version != version:
-            regions = self._region_sums.by_region()
+            regions = self.region_sums.by_region()
             nodes = self._build_nodes(regions, now)
             self._view = ClusterView(version, core.name, nodes, partitions.partition, regions)
         return self._view
 
     def _build_nodes(self, reported: Mapping[str, RegionSum], now: float) -> tuple[NodeView, ...]:
         """Return all members, ordered by name. `reported` are the sums that the regions have published."""
-        core = self._core
+        core = self.core
         peers = sorted(core.members.peers(), key=lambda peer: peer.member.name)
         if not core.regions.are_summed:
             return mark_failing([_build_node(core, peer, _load_of(core, peer), now) for peer in peers])
@@ -74,7 +71,7 @@ class ViewBuilder:
     def _build_other(self, peer: Peer, reported: Mapping[str, RegionSum], now: float) -> NodeView:
         """Return a node of another region, whose load is corrected by that of its region."""
         member = peer.member
-        load = _load_of(self._core, peer)
+        load = _load_of(self.core, peer)
         stops = load is not None and load.value.health == 0  # sent to all regions at once
         node = self._others.get(member.name)
         if node is not None and node.member.rank == (member.incarnation, peer.status) and not stops:
@@ -84,7 +81,7 @@ class ViewBuilder:
         if load is not None and known and newer:  # a region may have joined since `_known` was calculated
             value = corrected(load.value, known, newer)
             load = structs.replace(load, value=value)
-        node = self._others[member.name] = _build_node(self._core, peer, load, now)
+        node = self._others[member.name] = _build_node(self.core, peer, load, now)
         return node
 
 

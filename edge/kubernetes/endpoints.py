@@ -2,6 +2,7 @@
 
 import ipaddress
 from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from edge.kubernetes.resources import EndpointSlice
@@ -21,17 +22,14 @@ class ListedPod(NamedTuple):
     uid: str
 
 
+@dataclass(eq=False, repr=False)
 class ServicePods:
-    """All pods in the slices, ready or not. Of a dual-stack Service, only addresses of this pod's family are used.
+    """All pods in the slices, ready or not. Of a dual-stack Service, only addresses of this pod's family are used."""
 
-    Args:
-        host: the numeric address that this pod's gossip advertises.
-        machine: the Kubernetes node that this pod runs on; empty if not known.
-    """
+    host: str  # the numeric address that this pod's gossip advertises
+    machine: str  # the Kubernetes node that this pod runs on; empty if not known
 
-    def __init__(self, host: str, machine: str) -> None:
-        self._host = host
-        self._machine = machine
+    def __post_init__(self) -> None:
         self._slices: dict[str, list[ListedPod] | None] = {}  # None: no port has the name `PORT_NAME`
         self._pods: dict[Address, ListedPod] = {}
         self.ignored = 0  # slices and pods over the limits
@@ -49,13 +47,13 @@ class ServicePods:
     @property
     def own_pod(self) -> ListedPod | None:
         """This pod; None if it is not listed yet."""
-        return next((pod for pod in self._pods.values() if pod.address.host == self._host), None)
+        return next((pod for pod in self._pods.values() if pod.address.host == self.host), None)
 
     @property
     def zone(self) -> str | None:
         """The zone of the pods on this pod's machine; "" if they have none, None if no such pod is listed yet."""
         own = self.own_pod
-        machine = self._machine or (own.machine if own else "")
+        machine = self.machine or (own.machine if own else "")
         pods = [pod for pod in self._pods.values() if pod is own or (machine and pod.machine == machine)]
         return next((pod.zone for pod in pods if pod.zone), "") if pods else None
 
@@ -85,7 +83,7 @@ class ServicePods:
         self._slices[name] = None if port is None else list(self._read_pods(endpoint_slice, port))
 
     def _read_pods(self, endpoint_slice: EndpointSlice, port: int) -> Iterable[ListedPod]:
-        version = 6 if ":" in self._host else 4
+        version = 6 if ":" in self.host else 4
         for endpoint in endpoint_slice.endpoints or ():
             for text in endpoint.addresses:
                 try:

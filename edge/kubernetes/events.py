@@ -37,17 +37,15 @@ class Pod:
     machine: str = ""  # the Kubernetes node that it runs on
 
 
+@dataclass(eq=False, repr=False)
 class EventWriter:
-    """Queues Events, and sends them in the background.
+    """Queues Events, and sends them in the background."""
 
-    Args:
-        create: creates an Event with the API server; raises `ApiError`.
-        pod: returns the pod as it is known when an Event is sent.
-    """
+    # Creates an Event with the API server; raises `ApiError`.
+    create: Callable[[dict[str, Any]], Awaitable[None]]
+    pod: Callable[[], Pod]  # returns the pod as it is known when an Event is sent
 
-    def __init__(self, create: Callable[[dict[str, Any]], Awaitable[None]], pod: Callable[[], Pod]) -> None:
-        self._create = create
-        self._pod = pod
+    def __post_init__(self) -> None:
         self._queue: asyncio.Queue[tuple[float, dict[str, Any]]] = asyncio.Queue(QUEUE_MAX)
         self._bucket = TokenBucket(1 / INTERVAL_S, BURST, time.monotonic())
         self._last_warning = ""
@@ -97,7 +95,7 @@ class EventWriter:
         backoff = Backoff(*RETRY_S)
         while time.monotonic() - queued_at < AGE_MAX_S:
             try:
-                await self._create(self._build_event(content))
+                await self.create(self._build_event(content))
             except ApiError as error:
                 self._warn(error)
                 if 400 <= error.status < 500 and error.status != 429:  # retrying would not help
@@ -115,7 +113,7 @@ class EventWriter:
             self._last_warning = text
 
     def _build_event(self, content: dict[str, Any]) -> dict[str, Any]:
-        pod = self._pod()
+        pod = self.pod()
         involved = {"apiVersion": "v1", "kind": "Pod", "name": pod.name, "namespace": pod.namespace}
         return content | {
             "metadata": {

@@ -108,21 +108,16 @@ class BulkClient:
         return True
 
 
+@dataclass(eq=False, repr=False)
 class BulkHandler:
-    """The handler of `/v1/sync`.
+    """The handler of `/v1/sync`."""
 
-    Args:
-        node: the gossip engine.
-        now: monotonic clock, seconds.
-    """
-
-    def __init__(self, node: GossipNode, now: Now) -> None:
-        self._node = node
-        self._now = now
+    node: GossipNode  # the gossip engine
+    now: Now  # monotonic clock, seconds
 
     async def handle(self, request: web.Request) -> web.StreamResponse:
         """Respond to one request."""
-        answer = self._node.bulk_server.answer(_encrypted_frame(request), self._now())
+        answer = self.node.bulk_server.answer(_encrypted_frame(request), self.now())
         try:
             match answer.verdict:
                 case Verdict.SERVED:

@@ -2,6 +2,7 @@
 
 import logging
 import math
+from dataclasses import dataclass
 from pathlib import Path
 
 from edge.net.key_files import replace_file
@@ -12,19 +13,15 @@ log = logging.getLogger(__name__)
 _RELOAD_MAX_S = 15.0
 
 
+@dataclass(eq=False, repr=False)
 class IncludedFile:
-    """One such file. It has a version, which nginx's status repeats.
+    """One such file. It has a version, which nginx's status repeats."""
 
-    Args:
-        path: of the file.
-        variable: nginx's variable for the version.
-        meanwhile: what nginx does until it has read the file.
-    """
+    path: Path  # of the file
+    variable: str  # nginx's variable for the version
+    meanwhile: str  # what nginx does until it has read the file
 
-    def __init__(self, path: Path, variable: str, meanwhile: str) -> None:
-        self._path = path
-        self._variable = variable
-        self._meanwhile = meanwhile
+    def __post_init__(self) -> None:
         self._text = ""
         self._written: str | None = None
         self._warn_at = math.inf
@@ -41,10 +38,10 @@ class IncludedFile:
         Raises:
             OSError: the folder is not writable.
         """
-        if self._text == self._written or not (self.version or self._path.exists()):
+        if self._text == self._written or not (self.version or self.path.exists()):
             return
-        head = render_template("version.conf", variable=self._variable, version=self.version)
-        replace_file(self._path, f"{head}\n{self._text}".encode())
+        head = render_template("version.conf", variable=self.variable, version=self.version)
+        replace_file(self.path, f"{head}\n{self._text}".encode())
         self._written = self._text
         self._warn_at = now + _RELOAD_MAX_S
 
@@ -53,4 +50,4 @@ class IncludedFile:
         if version == self.version or now < self._warn_at:
             return
         self._warn_at = math.inf
-        log.warning("nginx has not read %s and %s: run `nginx -s reload`", self._path, self._meanwhile)
+        log.warning("nginx has not read %s and %s: run `nginx -s reload`", self.path, self.meanwhile)

@@ -13,6 +13,7 @@ import os
 import re
 import shutil
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import unquote_to_bytes
 
@@ -51,18 +52,15 @@ def ask_again(request: Request) -> Response:
     return text_response(307, "", {"Location": f"./{name}?{request.query}".removesuffix("?")})
 
 
+@dataclass(eq=False, repr=False)
 class LargeFiles:
-    """What nginx knows of large objects. Without a file for one, its ranges only take the longer way.
+    """What nginx knows of large objects. Without a file for one, its ranges only take the longer way."""
 
-    Args:
-        nginx: state of nginx's cache.
-        purger: of that cache.
-    """
+    nginx: NginxCacheState  # state of nginx's cache
+    purger: Purger  # of that cache
 
-    def __init__(self, nginx: NginxCacheState, purger: Purger) -> None:
-        self._nginx = nginx
-        self._purger = purger
-        self._root = nginx.folder.large
+    def __post_init__(self) -> None:
+        self._root = self.nginx.folder.large
         self._targets: dict[str, None] = {}  # that have a file, the oldest first
 
     def clear(self) -> None:
@@ -79,11 +77,11 @@ class LargeFiles:
             if len(self._targets) > FILES_MAX:
                 self.remove(next(iter(self._targets)))
         purge = Purge("url", target)
-        index = self._nginx.index
+        index = self.nginx.index
         first = next((key for key in index.find(purge) if key.startswith((f"{target}#", f"{target}?#"))), "")
         if (entry := index.peek(first)) and tag not in entry.tags:
-            self._purger.start(purge)
-            await self._purger.wait_until_idle(_PURGE_WAIT_S)
+            self.purger.start(purge)
+            await self.purger.wait_until_idle(_PURGE_WAIT_S)
 
     def remove(self, target: str) -> None:
         """Let nginx ask for the whole object again."""

@@ -10,6 +10,7 @@ import logging
 import time
 from collections import deque
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from edge.cache.disk.workers import BusyError, Workers
@@ -50,17 +51,15 @@ class QueuedPurge(NamedTuple):
     pending_writes: list[PendingWrite]  # matching responses that nginx had not stored by then
 
 
+@dataclass(eq=False, repr=False)
 class Purger:
-    """Purges the files of nginx's cache.
+    """Purges the files of nginx's cache."""
 
-    Args:
-        cache: state of nginx's cache.
-        on_start: is called as each purge starts, to enter the latest responses of workers and end their leases.
-    """
+    cache: NginxCacheState  # state of nginx's cache
+    # Is called as each purge starts, to enter the latest responses of workers and end their leases.
+    on_start: Callback = lambda: None
 
-    def __init__(self, cache: NginxCacheState, on_start: Callback = lambda: None) -> None:
-        self._cache = cache
-        self._on_start = on_start
+    def __post_init__(self) -> None:
         self._threads = Workers("edge-nginx-purge", 2, _JOBS_MAX)
         self._queue: deque[QueuedPurge] = deque()
         self._has_queued = asyncio.Event()
@@ -85,7 +84,7 @@ class Purger:
 
     def start(self, purge: Purge) -> int:
         """Start a purge and return how many objects it matches, as far as is known."""
-        self._on_start()
+        self.on_start()
         if len(self._queue) >= QUEUE_MAX:
             for queued in self._queue:
                 self._incomplete.pop(queued.number, None)
@@ -93,12 +92,12 @@ class Purger:
             self._callbacks = [(self._last_number + 1, callback) for _, callback in self._callbacks]
             purge = EVERYTHING
         self._last_number += 1
-        pending_writes = self._cache.pending_writes
-        pending = pending_writes.matching(purge, self._cache.clock())
+        pending_writes = self.cache.pending_writes
+        pending = pending_writes.matching(purge, self.cache.clock())
         self._queue.append(QueuedPurge(self._last_number, purge, next_serial(), pending))
         self._incomplete[self._last_number] = None
         self._has_queued.set()
-        return len({target_of(key) if "#" in key else key for key in self._cache.index.find(purge)})
+        return len({target_of(key) if "#" in key else key for key in self.cache.index.find(purge)})
 
     def call_when_idle(self, callback: Callback) -> None:
         """Call `callback` once all purges so far are complete; at once if they are."""
@@ -115,7 +114,7 @@ class Purger:
 
     async def run(self) -> None:
         """Apply purges until cancelled or closed."""
-        await self._cache.was_scanned.wait()
+        await self.cache.was_scanned.wait()
         while True:
             await self._has_queued.wait()
             self._has_queued.clear()
@@ -130,7 +129,7 @@ class Purger:
     async def remove_files(self, names: Sequence[str]) -> None:
         """Remove files whose index entries were evicted."""
         if names:
-            await self._threads.run(cache_files.purge_files, self._cache.folder, names, None)
+            await self._threads.run(cache_files.purge_files, self.cache.folder, names, None)
 
     async def close(self) -> None:
         """Stop. Purges that have not begun are dropped."""
@@ -138,7 +137,7 @@ class Purger:
         self._threads.close()
 
     async def _apply(self, queued: QueuedPurge) -> None:
-        keys = self._cache.index.find(queued.purge)
+        keys = self.cache.index.find(queued.purge)
         try:
             pending = await self._purge_written(queued.pending_writes, queued.purge)
             for first in range(0, len(keys), _SLICE_OBJECTS):  # all at once would block the event loop
@@ -154,7 +153,7 @@ class Purger:
 
     async def _apply_to(self, keys: list[str], queued: QueuedPurge) -> None:
         """Purge the files of some keys, and of newer entries whose file on disk is still an older one."""
-        index = self._cache.index
+        index = self.cache.index
         soft = queued.purge.soft
         purged, newer = index.match(keys, queued.serial_max)
         on_disk = await self._read_response_ids(newer)
@@ -170,14 +169,14 @@ class Purger:
         A newer file does not prove that an older response will not be stored any more: nginx's workers store
         responses for one key independently, so the older one can replace the newer one.
         """
-        started_at = self._cache.clock()
-        while pending and self._cache.clock() < started_at + _SENDING_MAX_S:
+        started_at = self.cache.clock()
+        while pending and self.cache.clock() < started_at + _SENDING_MAX_S:
             await asyncio.sleep(_POLL_S if queued.number in self._incomplete else _POLL_COMPLETE_S)
             try:
                 pending = await self._purge_written(pending, queued.purge)
             except BusyError:
                 break
-            now = self._cache.clock()
+            now = self.cache.clock()
             pending = [write for write in pending if write.is_pending(now)]
             is_overdue = now >= started_at + _COMPLETE_AFTER_S
             if is_overdue or not any(write.is_pending(now, STORE_MAX_S) for write in pending):
@@ -199,16 +198,14 @@ class Purger:
     def _is_older(self, response_id: ResponseId | None, serial_max: int) -> bool:
         return (
             response_id is None
-            or response_id.session != self._cache.session
+            or response_id.session != self.cache.session
             or response_id.serial <= serial_max
         )
 
     async def _read_response_ids(self, names: list[str]) -> dict[str, ResponseId | None]:
         if not names:
             return {}
-        return await self._threads.run(
-            cache_files.read_response_ids, self._cache.folder, dict.fromkeys(names)
-        )
+        return await self._threads.run(cache_files.read_response_ids, self.cache.folder, dict.fromkeys(names))
 
     async def _purge_files(self, names: list[str], purge: Purge) -> None:
         """Purge files. Retry until all are purged: a purge must not be acknowledged before."""
@@ -216,7 +213,7 @@ class Purger:
         stale_from = time.time() if soft else None
         while names:
             result = await self._threads.run(
-                cache_files.purge_files, self._cache.folder, names, stale_from, not purge.for_gap
+                cache_files.purge_files, self.cache.folder, names, stale_from, not purge.for_gap
             )
             purged = len(names) - len(result.failed)
             self.expired_files += purged if soft else 0
@@ -225,7 +222,7 @@ class Purger:
                 self.failed_files += len(names)
                 log.warning(
                     "%d files in %s cannot be purged: %s; next attempt in %g s",
-                    *(len(names), self._cache.folder.cache, result.error, RETRY_S),
+                    *(len(names), self.cache.folder.cache, result.error, RETRY_S),
                 )
                 await asyncio.sleep(RETRY_S)
 

@@ -3,6 +3,7 @@
 import asyncio
 import logging
 from collections.abc import Iterator
+from dataclasses import dataclass
 
 from edge.cache.disk.workers import Workers
 from edge.nginx import cache_files
@@ -21,24 +22,21 @@ _INTERVAL_OVER_SIZE_S = 30.0
 _INTERVAL_OVER_LIMIT_S = 10.0
 
 
+@dataclass(eq=False, repr=False)
 class Scanner:
-    """Updates the index from the files.
+    """Updates the index from the files."""
 
-    Args:
-        cache: state of nginx's cache.
-        max_bytes: its size.
-    """
+    cache: NginxCacheState  # state of nginx's cache
+    max_bytes: int  # its size
 
-    def __init__(self, cache: NginxCacheState, max_bytes: int) -> None:
-        self._max_bytes = max_bytes
-        self._cache = cache
+    def __post_init__(self) -> None:
         self._thread = Workers("edge-nginx-scan", 1, _JOBS_MAX)
         self.evicted_files = 0  # entries without a file, which were removed
         self.partial_files = 0  # that a killed nginx left behind, which were removed
 
     async def run(self) -> None:
         """Scan at start, then regularly, until cancelled."""
-        cache = self._cache
+        cache = self.cache
         while True:
             scanned_at = cache.clock()
             try:
@@ -59,8 +57,8 @@ class Scanner:
             OSError: a folder cannot be read.
             BusyError: the scanner is closed.
         """
-        index = self._cache.index
-        folder = self._cache.folder
+        index = self.cache.index
+        folder = self.cache.folder
         last_serial = next_serial()
         known = dict[str, str]()
         for keys in _slices(index.find(EVERYTHING)):
@@ -82,32 +80,32 @@ class Scanner:
 
     def _interval_s(self) -> float:
         """Shorter if nginx must have evicted many files. Their entries take memory, and count in the cache's size."""
-        index = self._cache.index
+        index = self.cache.index
         if index.is_over_limit:
             return _INTERVAL_OVER_LIMIT_S
-        return _INTERVAL_OVER_SIZE_S if index.size_bytes > 2 * self._max_bytes else _INTERVAL_S
+        return _INTERVAL_OVER_SIZE_S if index.size_bytes > 2 * self.max_bytes else _INTERVAL_S
 
     def _add_file(self, name: str, header: CacheFileHeader | None) -> None:
         """Add a file, unless a response of this process has replaced it. nginx deletes files that are not valid."""
         key = node_key(header.key) if header else ""
-        if header is None or not key or cache_file_name(key) != name or self._cache.index.peek(key):
+        if header is None or not key or cache_file_name(key) != name or self.cache.index.peek(key):
             return
         found = header.response_id
         entry = CacheEntry(
-            name, header.tags, found.serial if found and found.session == self._cache.session else 0
+            name, header.tags, found.serial if found and found.session == self.cache.session else 0
         )
-        self._cache.index.put(key, entry, max(0, header.body_bytes) + HEADER_BYTES)
+        self.cache.index.put(key, entry, max(0, header.body_bytes) + HEADER_BYTES)
 
     def _remove_entries(self, keys: list[str], serial_max: int) -> int:
         """Remove entries without a file, but not those whose file nginx may still create. Return their number."""
-        index = self._cache.index
-        now = self._cache.clock()
+        index = self.cache.index
+        now = self.cache.clock()
         evicted = [
             key
             for key in keys
             if (entry := index.peek(key))
             and entry.serial <= serial_max
-            and not self._cache.pending_writes.is_pending(entry.serial, now)
+            and not self.cache.pending_writes.is_pending(entry.serial, now)
         ]
         for key in evicted:
             index.drop(key)  # also removes the file, in case nginx has created it since

@@ -8,6 +8,7 @@ Where this process sees nginx's processes, it reads their times itself. In anoth
 
 import os
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
@@ -29,29 +30,25 @@ class _Master(NamedTuple):
     shares_limit: bool  # with this process
 
 
+@dataclass(eq=False, repr=False)
 class StrainMeter:
-    """Compares each measurement with the one before.
+    """Compares each measurement with the one before."""
 
-    Args:
-        folder: that nginx and this process share.
-        status: of nginx.
-        workers: of this node.
-    """
+    folder: SharedFolder  # that nginx and this process share
+    status: StubStatus  # of nginx
+    workers: WorkerPool  # of this node
 
-    def __init__(self, folder: SharedFolder, status: StubStatus, workers: WorkerPool) -> None:
-        self._folder = folder
-        self._status = status
-        self._workers = workers
+    def __post_init__(self) -> None:
         self._own = ProcessorMeter()
         self._nginx = ProcessorMeter()
         self._master: _Master | None = None
 
     def measure(self) -> Strain:
         """The strain since the last call."""
-        own = self._own.update(read_processes([os.getpid(), *self._workers.pids.values()]))
+        own = self._own.update(read_processes([os.getpid(), *self.workers.pids.values()]))
         reading, nginx_cores = self._read_nginx()
         nginx = self._nginx.update(reading)
-        sizing = self._status.sizing
+        sizing = self.status.sizing
         shared_cores = nginx.cores if self._master and self._master.shares_limit else 0.0
         main = own.busy.get(os.getpid(), 0.0)
         shares = (
@@ -61,13 +58,13 @@ class StrainMeter:
             *(busy for pid, busy in own.busy.items() if pid != os.getpid()),
             main if main >= PROCESSOR_FULL else 0.0,  # its time does not grow with the viewers
         )
-        queue_s = max([self._status.delay_s, *(report.lag_s for report in self._workers.reports.values())])
-        return Strain(max(shares), queue_s, self._status.lacks_connections)
+        queue_s = max([self.status.delay_s, *(report.lag_s for report in self.workers.reports.values())])
+        return Strain(max(shares), queue_s, self.status.lacks_connections)
 
     def _read_nginx(self) -> tuple[Reading, float]:
         """The times of nginx's processes, as far as they are known, and the cores that they may use."""
         with suppress(OSError, ValueError):
-            pid = int(self._folder.pid.read_text())
+            pid = int(self.folder.pid.read_text())
             self._master = _find_master(pid)
             if self._master:
                 children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
@@ -75,7 +72,7 @@ class StrainMeter:
         self._master = None
         nothing = read_processes(())
         with suppress(OSError, ValueError):
-            first, *lines = self._folder.processor.read_text().splitlines()
+            first, *lines = self.folder.processor.read_text().splitlines()
             at, _, quota = first.partition(" ")
             times = {int(pid): Times.parse(rest) for pid, _, rest in (line.partition(" ") for line in lines)}
             if float(at) > nothing.at - _READING_MAX_AGE_S:

@@ -8,6 +8,7 @@ import math
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from typing import NamedTuple
 
 from edge.model import ConfigError
@@ -34,23 +35,19 @@ class Sample(NamedTuple):
     scheduled: Mapping[str, Scheduled] = {}
 
 
+@dataclass(eq=False, repr=False)
 class RecordStore:
-    """Adds samples and events to records, and keeps these.
+    """Adds samples and events to records, and keeps these."""
 
-    Args:
-        node: the name of this node.
-        file: None if the node has no folder.
-        name_of: the stream of a playlist.
-    """
+    node: str  # the name of this node
+    file: ReportFile | None  # None if the node has no folder
+    name_of: NameOf  # the stream of a playlist
 
-    def __init__(self, node: str, file: ReportFile | None, name_of: NameOf) -> None:
-        self._node = node
-        self._file = file
-        self.name_of = name_of
+    def __post_init__(self) -> None:
         self._open: dict[int, OpenRecord] = {}  # by block, the last one used at the end
         self._changed: set[int] = set()
         self._unwritten: dict[tuple[int, int], Row] = {}  # by block and id
-        self.problem = "" if file else NO_FOLDER  # why records are only in memory
+        self.problem = "" if self.file else NO_FOLDER  # why records are only in memory
         self.errors = 0
         self.dropped = Counter(dict.fromkeys(("sample", "event", "sighting", "record"), 0))
 
@@ -72,12 +69,12 @@ class RecordStore:
         for block in sorted(self._changed):
             self._encode(block)
         rows = self._unwritten
-        if self._file and rows:
-            with self._surviving(self._file):
-                self._file.write(rows.values())
+        if self.file and rows:
+            with self._surviving(self.file):
+                self.file.write(rows.values())
                 rows.clear()
                 if self.problem:
-                    log.info("figures for reports are stored in %s again", self._file.path)
+                    log.info("figures for reports are stored in %s again", self.file.path)
                     self.problem = ""
         size_bytes = sum(len(row.notes) + len(row.sums) for row in rows.values())
         while size_bytes > MEMORY_MAX_BYTES or len(rows) > BLOCKS_MAX:
@@ -88,9 +85,9 @@ class RecordStore:
     def blocks(self) -> list[int]:
         """The blocks that have records, in order."""
         blocks = {block for block, _ in self._unwritten}
-        if self._file:
-            with self._surviving(self._file):
-                blocks.update(self._file.blocks())
+        if self.file:
+            with self._surviving(self.file):
+                blocks.update(self.file.blocks())
         return sorted(blocks)
 
     def rows(self, wanted: Sequence[int]) -> Iterator[Row]:
@@ -98,19 +95,19 @@ class RecordStore:
         present = set(self.blocks())
         for block in paced(block for block in wanted if block in present):
             rows: dict[int, Row] = {}
-            if self._file:
-                with self._surviving(self._file):
-                    rows = {row.ident: row for row in self._file.read(block)}
+            if self.file:
+                with self._surviving(self.file):
+                    rows = {row.ident: row for row in self.file.read(block)}
             rows |= {row.ident: row for row in self._unwritten.values() if row.block == block}
             yield from rows.values()
 
     def close(self) -> None:
         """Close the file."""
-        if self._file:
-            self._file.close()
+        if self.file:
+            self.file.close()
 
     def _record(self, block: int) -> OpenRecord:
-        record = self._open.pop(block, None) or OpenRecord(block, self._node, self.dropped)
+        record = self._open.pop(block, None) or OpenRecord(block, self.node, self.dropped)
         self._open[block] = record
         self._changed.add(block)
         if len(self._open) > _OPEN_MAX:

@@ -5,6 +5,7 @@ ping, or at once when the datagram is refused (ICMP port unreachable).
 """
 
 import itertools
+from dataclasses import dataclass
 
 from edge.gossip.adaptive_interval import link_quality
 from edge.gossip.cluster_clock import ClusterClock
@@ -46,16 +47,14 @@ class Probe:
         self.timer: Timer | None = None
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class Relay:
     """A ping sent on behalf of another node."""
 
-    __slots__ = ("address", "requester", "seq", "timer")
-
-    def __init__(self, seq: int, requester: Address, address: Address, timer: Timer) -> None:
-        self.seq = seq  # the requester's sequence number
-        self.requester = requester
-        self.address = address  # of the member that is pinged
-        self.timer = timer
+    seq: int  # the requester's sequence number
+    requester: Address
+    address: Address  # of the member that is pinged
+    timer: Timer
 
 
 class Prober:

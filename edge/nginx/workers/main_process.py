@@ -3,6 +3,7 @@
 import asyncio
 import math
 import time
+from dataclasses import dataclass
 from typing import Literal
 
 from edge.http.request import Request
@@ -20,19 +21,15 @@ _ELSEWHERE_S = 1.0
 _QUESTIONS_MAX = 256  # at once; more would delay its gossip
 
 
+@dataclass(eq=False, repr=False)
 class MainProcess:
-    """Asks it, and knows whether a worker has all that it has sent.
+    """Asks it, and knows whether a worker has all that it has sent."""
 
-    Args:
-        channel: to it.
-        epoch: which it advances before each message that requests must not overtake.
-        counts: of the worker.
-    """
+    channel: Channel  # to it
+    epoch: Epoch  # which it advances before each message that requests must not overtake
+    counts: Counts  # of the worker
 
-    def __init__(self, channel: Channel, epoch: Epoch, counts: Counts) -> None:
-        self.channel = channel
-        self._epoch = epoch
-        self._counts = counts
+    def __post_init__(self) -> None:
         self._applied = -1  # epoch
         self._sent_at = -math.inf
         self._updated = asyncio.Event()
@@ -56,7 +53,7 @@ class MainProcess:
         Raises:
             TimeoutError: they do not arrive.
         """
-        wanted = self._epoch.current()
+        wanted = self.epoch.current()
         while self._applied < wanted:
             async with asyncio.timeout(_CALL_S):
                 await self._updated.wait()
@@ -84,7 +81,7 @@ class MainProcess:
             async with asyncio.timeout(within_s), self._questions:
                 return await self.call(call)
         except TimeoutError:
-            self._counts.dropped += 1
+            self.counts.dropped += 1
             return None
 
 

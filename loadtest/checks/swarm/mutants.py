@@ -222,10 +222,10 @@ def _replay_accepted(_self: ReplayWindow, _counter: int) -> bool:
 def _over_budget(self: Outbox, messages: list[bytes], start: int, address: Address) -> tuple[bytes, int]:
     """All messages for a peer go into one datagram, whatever its size."""
     broadcasts = (
-        self._broadcasts.take(INFLATED_MAX_BYTES // 2) if address in self._gossip_peers else Selection()
+        self.broadcasts.take(INFLATED_MAX_BYTES // 2) if address in self._gossip_peers else Selection()
     )
-    frame = self._encryptor.encrypt(join(messages[start:] + self._broadcasts.messages(broadcasts)), address)
-    self._broadcasts.mark_sent(broadcasts)
+    frame = self.encryptor.encrypt(join(messages[start:] + self.broadcasts.messages(broadcasts)), address)
+    self.broadcasts.mark_sent(broadcasts)
     return frame, len(messages) - start
 
 
@@ -354,10 +354,10 @@ def _received_counts_as_applied(self: Purges, _name: str) -> int:
 @_mutant(ClusterClock, ClusterClock._update, "clocks", size=_DISKS)
 def _own_clock_used(self: ClusterClock, _now: float) -> None:
     """A node dates orders by its own clock, whatever the others say."""
-    self._core.cluster_offset_s = self._core.wall_offset_s
+    self.core.cluster_offset_s = self.core.wall_offset_s
 
 
 @_mutant(ClusterClock, ClusterClock.on_probe, "clocks", size=_DISKS)
 def _any_clock_followed(self: ClusterClock, _name: str, offset_s: float, _now: float) -> None:
     """A node takes the time of the peer that it has probed last."""
-    self._core.cluster_offset_s = offset_s
+    self.core.cluster_offset_s = offset_s
