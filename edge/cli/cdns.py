@@ -23,11 +23,11 @@ _PATH = "/v1/cdns"
     ),
 )
 @node_options
-def cdns(admin: str, token_file: str | None, output: str) -> None:
+def cdns(admin: str, output: str) -> None:
     """List the other CDNs that viewers can be sent to. STATE is what this node thinks of them."""
     if has_subcommand():
         return
-    data = request(admin, _PATH, token_file)
+    data = request(admin, _PATH)
     if output == "json":
         print_json(data)
         return
@@ -84,7 +84,7 @@ def _state(item: dict[str, Any]) -> str:
 def add(name: str, **options: Any) -> None:
     """Add the CDN NAME on all nodes, or change its settings. This also ends a drain."""
     send_change(_PATH, "add", name, dict(options))
-    listed = request(options["admin"], _PATH, options["token_file"])["cdns"]
+    listed = request(options["admin"], _PATH)["cdns"]
     _warn(item for item in listed if item["name"] == name)
 
 

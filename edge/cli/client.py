@@ -26,6 +26,7 @@ _RATE_LIMIT_WAITS = 15  # of a second, for one request; the lowest rate allows o
 _POLL_S = 0.25
 _BATCH_MAX_BYTES = 500_000  # as JSON; a node reads 1 MiB
 _META = "edge.admin."
+_TOKEN_FILE = f"{_META}token_file"
 _LOCAL_TOKEN_FILE = f"{_META}local_token_file"
 _HINTS = {
     401: f"{_HINT}; on the node's machine, try sudo",
@@ -60,14 +61,19 @@ def node_options(command: Any) -> Any:
 
 
 def connection_options(command: Any) -> Any:
-    """Options of every command that sends requests to a node."""
+    """Options of every command that sends requests to a node.
+
+    The command gets only `admin`. The token file and the TLS options are stored in click's context, where
+    `open_session` finds them.
+    """
     for option in (
         *_tls_options(),
         click.option(
             "--token-file",
             envvar="EDGE_ADMIN_TOKEN_FILE",
             metavar="FILE",
-            callback=_token_file,
+            expose_value=False,
+            callback=_keep_token_file,
             help="File with the admin token.",
         ),
         click.option(
@@ -121,16 +127,13 @@ def _use_local_admin(context: click.Context) -> str:
     return local.url
 
 
-def _token_file(context: click.Context, _: click.Parameter, value: str | None) -> str | None:
-    """The given file, or else the one that `_admin_url` has found: click calls that first if the flag is absent."""
-    return context.meta.get(_LOCAL_TOKEN_FILE) if value is None else value
+def _keep_token_file(context: click.Context, _: click.Parameter, value: str | None) -> None:
+    """Keep the given file, or else the one that `_admin_url` has found: click calls that first without the flag."""
+    context.meta[_TOKEN_FILE] = context.meta.get(_LOCAL_TOKEN_FILE) if value is None else value
 
 
 def _tls_options() -> list[Any]:
-    """TLS options. They are stored in click's context, where `open_session` finds them, not passed to the command.
-
-    Their names in click have a prefix, because `edge event` has an argument `key`.
-    """
+    """TLS options. Their names in click have a prefix, because `edge event` has an argument `key`."""
 
     def keep(context: click.Context, option: click.Parameter, value: str | None) -> None:
         context.meta[f"{_META}{option.name}"] = value
@@ -166,7 +169,6 @@ def majority_option(command: Any) -> Any:
 def request(
     admin: str,
     path: str,
-    token_file: str | None,
     body: dict[str, Any] | None = None,
     *,
     method: str = "",
@@ -180,17 +182,17 @@ def request(
         ConfigError: no response, or an error response; the message says why.
     """
     method = method or ("GET" if body is None else "POST")
-    answer = asyncio.run(_request_once(method, admin.rstrip("/") + path, token_file, body, timeout_s))
+    answer = asyncio.run(_request_once(method, admin.rstrip("/") + path, body, timeout_s))
     if isinstance(answer, dict) and (reason := answer.get("not_stored")):
         report = fail if answer.get("store_failed") else _warn_once
         report(f"not stored: {reason}")
     return answer
 
 
-def poll(admin: str, path: str, token_file: str | None, is_done: Callable[[Any], bool], wait_s: float) -> Any:
+def poll(admin: str, path: str, is_done: Callable[[Any], bool], wait_s: float) -> Any:
     """Repeat a GET `request` until its response `is_done`, for at most `wait_s`. Return the last response."""
     deadline = time.monotonic() + wait_s
-    while not is_done(data := request(admin, path, token_file)) and time.monotonic() < deadline:
+    while not is_done(data := request(admin, path)) and time.monotonic() < deadline:
         time.sleep(_POLL_S)
     return data
 
@@ -211,11 +213,7 @@ def in_batches(values: Iterable[str]) -> Iterator[list[str]]:
 
 
 def post_list(
-    admin: str,
-    path: str,
-    token_file: str | None,
-    named: Iterable[tuple[str, str]],
-    body_of: Callable[[list[str]], dict[str, Any]],
+    admin: str, path: str, named: Iterable[tuple[str, str]], body_of: Callable[[list[str]], dict[str, Any]]
 ) -> list[Any]:
     """As `post_all`, for values with their places in a list. Each is sent once."""
     places: dict[str, str] = {}
@@ -228,10 +226,10 @@ def post_list(
             batch
         )
         done += len(batch)
-    return post_all(admin, path, token_file, parts)
+    return post_all(admin, path, parts)
 
 
-def post_all(admin: str, path: str, token_file: str | None, parts: Mapping[str, dict[str, Any]]) -> list[Any]:
+def post_all(admin: str, path: str, parts: Mapping[str, dict[str, Any]]) -> list[Any]:
     """As `request`, for the parts of one command. Once it has begun, it waits for the node's rate limit.
 
     Each body stands under the text that says how far the command has got if it ends there.
@@ -239,7 +237,7 @@ def post_all(admin: str, path: str, token_file: str | None, parts: Mapping[str, 
     answers: list[Any] = []
     for progress, body in parts.items():
         try:
-            answers.append(_post(admin, path, token_file, body, _RATE_LIMIT_WAITS if answers else 0))
+            answers.append(_post(admin, path, body, _RATE_LIMIT_WAITS if answers else 0))
         except ConfigError, KeyboardInterrupt:
             if answers:
                 click.echo(f"edge: {printable(progress)}. It is safe to repeat the command.", err=True)
@@ -247,13 +245,13 @@ def post_all(admin: str, path: str, token_file: str | None, parts: Mapping[str, 
     return answers
 
 
-def _post(admin: str, path: str, token_file: str | None, body: dict[str, Any], waits: int) -> Any:
+def _post(admin: str, path: str, body: dict[str, Any], waits: int) -> Any:
     for _ in range(waits):
         try:
-            return request(admin, path, token_file, body)
+            return request(admin, path, body)
         except RateLimitError:
             time.sleep(1)
-    return request(admin, path, token_file, body)
+    return request(admin, path, body)
 
 
 def _warn_once(text: str) -> None:
@@ -263,13 +261,13 @@ def _warn_once(text: str) -> None:
         print_at_end(text)
 
 
-def open_session(token_file: str | None, timeout: aiohttp.ClientTimeout) -> aiohttp.ClientSession:
+def open_session(timeout: aiohttp.ClientTimeout) -> aiohttp.ClientSession:
     """An HTTP session for several requests, each with this timeout. Needs a running event loop.
 
     Raises:
         ConfigError: a file cannot be read.
     """
-    token = read_token(token_file)
+    token = read_token()
     headers = {"Authorization": f"Bearer {token}"} if token else {}
     connector = aiohttp.TCPConnector(ssl=_tls_context())
     return create_client(timeout=timeout, headers=headers, connector=connector)
@@ -359,17 +357,15 @@ def _parameter_name(field: str) -> str:
     return ""
 
 
-def read_token(token_file: str | None) -> str:
+def read_token() -> str:
     """That in the file of `--token-file`; empty without one."""
-    if not token_file:
-        return ""
     command = click.get_current_context(silent=True)
-    is_local = command and command.get_parameter_source("token_file") is ParameterSource.DEFAULT
+    if not (command and (token_file := command.meta.get(_TOKEN_FILE))):
+        return ""
+    is_local = command.get_parameter_source("token_file") is ParameterSource.DEFAULT
     return (read_local_token(token_file) if is_local else read_text(token_file, "--token-file")).strip()
 
 
-async def _request_once(
-    method: str, url: str, token_file: str | None, body: dict[str, Any] | None, timeout_s: float
-) -> Any:
-    async with open_session(token_file, aiohttp.ClientTimeout(total=timeout_s)) as http:
+async def _request_once(method: str, url: str, body: dict[str, Any] | None, timeout_s: float) -> Any:
+    async with open_session(aiohttp.ClientTimeout(total=timeout_s)) as http:
         return await fetch_json(http, url, method, body)

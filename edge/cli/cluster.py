@@ -25,11 +25,11 @@ from edge.net.text import printable
     ),
 )
 @node_options
-def members(admin: str, token_file: str | None, output: str) -> None:
+def members(admin: str, output: str) -> None:
     """List the members of the cluster."""
     if has_subcommand():
         return
-    data = request(admin, "/v1/members", token_file)
+    data = request(admin, "/v1/members")
     if output == "json":
         print_json(data)
         return
@@ -43,10 +43,10 @@ def members(admin: str, token_file: str | None, output: str) -> None:
 @click.argument("name")
 @majority_option
 @node_options
-def forget(name: str, majority: bool, admin: str, token_file: str | None, output: str) -> None:
+def forget(name: str, majority: bool, admin: str, output: str) -> None:
     """Remove the dead member NAME from the member tables of all nodes. If it returns, it joins as usual."""
     path = f"/v1/members/{quote(name, safe='')}{'?majority=1' if majority else ''}"
-    result = send_order(admin, path, token_file, method="DELETE")
+    result = send_order(admin, path, method="DELETE")
     if output == "json":
         print_json(result)
         return
@@ -55,9 +55,9 @@ def forget(name: str, majority: bool, admin: str, token_file: str | None, output
 
 @click.command(epilog=examples("edge view", "edge view -o json"))
 @node_options
-def view(admin: str, token_file: str | None, output: str) -> None:
+def view(admin: str, output: str) -> None:
     """Show members, load, popular segments and events."""
-    data = request(admin, "/v1/view", token_file)
+    data = request(admin, "/v1/view")
     if output == "json":
         print_json(data)
         return

@@ -43,9 +43,7 @@ _HEADER = re.compile(r"([A-Za-z0-9-]+): *([ -~]*)")
     help="Header for the host of URL, e.g. a Cookie with the token. May be repeated.",
 )
 @node_options
-def doctor(
-    url: str, site: str, headers: tuple[str, ...], admin: str, token_file: str | None, output: str
-) -> None:
+def doctor(url: str, site: str, headers: tuple[str, ...], admin: str, output: str) -> None:
     """Play a stream, and say what is wrong and what to do.
 
     URL is what players get: an HLS playlist or an MPD, signed if need be. The command checks caching, the
@@ -62,7 +60,7 @@ def doctor(
     is_given = click.get_current_context().get_parameter_source("admin") is not ParameterSource.DEFAULT
 
     async def run() -> Report:
-        async with open_session(token_file, aiohttp.ClientTimeout(total=TIMEOUT_S)) as http:
+        async with open_session(aiohttp.ClientTimeout(total=TIMEOUT_S)) as http:
             return await examine(options, Admin(http=http, url=admin, is_given=is_given))
 
     report = asyncio.run(run())

@@ -57,9 +57,7 @@ def wait_option(default: float | None) -> Callable[[Any], Any]:
 @wait_option(None)
 @majority_option
 @node_options
-def event(
-    key: str, body: str, wait_s: float | None, admin: str, token_file: str | None, output: str, **options: Any
-) -> None:
+def event(key: str, body: str, wait_s: float | None, admin: str, output: str, **options: Any) -> None:
     """Broadcast a custom event to all nodes.
 
     Each node passes KEY and BODY to the commands and webhooks that its setting node.event_handlers names for KEY.
@@ -67,9 +65,9 @@ def event(
     With --wait, the exit status is 1 if a node has not confirmed the event in time. Without it, the status is 0 as soon
     as the event has been accepted and stored. --wait 0 returns at once.
     """
-    result = request(admin, "/v1/events", token_file, {"key": key, "body": body} | options)
+    result = request(admin, "/v1/events", {"key": key, "body": body} | options)
     try:
-        result |= wait_until_applied(result, WAIT_S if wait_s is None else wait_s, admin, token_file)
+        result |= wait_until_applied(result, WAIT_S if wait_s is None else wait_s, admin)
     except ConfigError:
         if wait_s:
             raise
@@ -93,14 +91,14 @@ def event(
     "--follow", is_flag=True, help="Keep printing new events until Ctrl-C; with JSON, one object per line."
 )
 @node_options
-def events(last: int, durable: bool, follow: bool, admin: str, token_file: str | None, output: str) -> None:
+def events(last: int, durable: bool, follow: bool, admin: str, output: str) -> None:
     """Show what happened in the cluster, oldest first. This includes durable events of all nodes."""
     if follow:
         names = ("durable",) if durable else ("seen", "durable")
         url = admin.rstrip("/") + _STREAM
-        _follow(EventFollower(url, last, _event_printer(output), _print_notice, names), token_file)
+        _follow(EventFollower(url, last, _event_printer(output), _print_notice, names))
         return
-    data = request(admin, "/v1/events", token_file)
+    data = request(admin, "/v1/events")
     if output == "json":
         print_json(data)
         return
@@ -118,9 +116,9 @@ def _timeline_table(data: dict[str, Any], last: int) -> Table:
     return table
 
 
-def _follow(follower: EventFollower, token_file: str | None) -> None:
+def _follow(follower: EventFollower) -> None:
     async def work(stop: asyncio.Event) -> None:
-        async with open_session(token_file, STREAM_TIMEOUT) as http:
+        async with open_session(STREAM_TIMEOUT) as http:
             await until_stopped(stop, follower.run(http))
 
     run_service(work)
@@ -192,24 +190,20 @@ def is_confirmed(event: dict[str, Any]) -> bool:
     return at_cdns and not (event["missing"] or event.get("unreachable"))
 
 
-def send_order(
-    admin: str, path: str, token_file: str | None, body: dict[str, Any] | None = None, method: str = ""
-) -> dict[str, Any]:
+def send_order(admin: str, path: str, body: dict[str, Any] | None = None, method: str = "") -> dict[str, Any]:
     """`request` an order, and `confirm` it."""
-    return confirm(request(admin, path, token_file, body, method=method), ORDER_WAIT_S, admin, token_file)
+    return confirm(request(admin, path, body, method=method), ORDER_WAIT_S, admin)
 
 
-def confirm(order: dict[str, Any], wait_s: float, admin: str, token_file: str | None) -> dict[str, Any]:
+def confirm(order: dict[str, Any], wait_s: float, admin: str) -> dict[str, Any]:
     """As `wait_until_applied`, but the command fails unless all members have applied the order."""
-    order = wait_until_applied(order, wait_s, admin, token_file)
+    order = wait_until_applied(order, wait_s, admin)
     for problem in _problems(order):
         fail(problem)
     return order
 
 
-def wait_until_applied(
-    event_data: dict[str, Any], wait_s: float, admin: str, token_file: str | None
-) -> dict[str, Any]:
+def wait_until_applied(event_data: dict[str, Any], wait_s: float, admin: str) -> dict[str, Any]:
     """Wait until all members have applied an event, at most `wait_s`; return its latest state.
 
     If another event with the same key and another body takes its place, `replaced_at` names the node that created that.
@@ -218,7 +212,7 @@ def wait_until_applied(
     path = f"/v1/events?purge_id={event_data['purge_id']}" if "purge_id" in event_data else "/v1/events"
     while _is_pending(event_data) and time.monotonic() < deadline:
         time.sleep(_POLL_S)
-        data = request(admin, path, token_file)["events"]
+        data = request(admin, path)["events"]
         same = (
             item for item in data if (item["kind"], item["key"]) == (event_data["kind"], event_data["key"])
         )

@@ -33,9 +33,9 @@ def keys() -> None:
 
 @keys.command("list")
 @node_options
-def list_keys(admin: str, token_file: str | None, output: str) -> None:
+def list_keys(admin: str, output: str) -> None:
     """List the key ids, how many members have each key, and how many encrypt with it. Keys are never shown."""
-    data = request(admin, _PATH, token_file)
+    data = request(admin, _PATH)
     if output == "json":
         print_json(data)
         return
@@ -45,7 +45,7 @@ def list_keys(admin: str, token_file: str | None, output: str) -> None:
 @keys.command()
 @click.argument("keyfile", type=click.File("rb"), metavar="KEYFILE|-")
 @node_options
-def install(keyfile: BinaryIO, admin: str, token_file: str | None, output: str) -> None:
+def install(keyfile: BinaryIO, admin: str, output: str) -> None:
     """Install the key in KEYFILE on all members, for decryption. `-` reads it from standard input."""
     try:
         text = decode_text(keyfile.read())
@@ -54,31 +54,31 @@ def install(keyfile: BinaryIO, admin: str, token_file: str | None, output: str) 
     lines = [line.strip() for line in text.split("\n") if line.strip() and not line.startswith("#")]
     if len(lines) != 1 or parse_key(lines[0]) is None:
         raise ConfigError("KEYFILE", "must contain exactly one key", "create it with `edge keygen`")
-    _send_command({"install": lines[0]}, admin, token_file, output)
+    _send_command({"install": lines[0]}, admin, output)
 
 
 @keys.command()
 @click.argument("id")
 @_FORCE
 @node_options
-def use(id: str, force: bool, admin: str, token_file: str | None, output: str) -> None:
+def use(id: str, force: bool, admin: str, output: str) -> None:
     """Make key ID the primary (encrypting) key on all members."""
-    _send_command({"use": id, "force": force}, admin, token_file, output)
+    _send_command({"use": id, "force": force}, admin, output)
 
 
 @keys.command()
 @click.argument("id")
 @_FORCE
 @node_options
-def remove(id: str, force: bool, admin: str, token_file: str | None, output: str) -> None:
+def remove(id: str, force: bool, admin: str, output: str) -> None:
     """Remove key ID from all members. Nodes that have no other key can no longer join."""
-    _send_command({"remove": id, "force": force}, admin, token_file, output)
+    _send_command({"remove": id, "force": force}, admin, output)
 
 
-def _send_command(body: dict[str, Any], admin: str, token_file: str | None, output: str) -> None:
+def _send_command(body: dict[str, Any], admin: str, output: str) -> None:
     """Members acknowledge a command before they can carry it out, so their keys say whether it is done."""
     action = next(iter(body))
-    order = wait_until_applied(request(admin, _PATH, token_file, body), ORDER_WAIT_S, admin, token_file)
+    order = wait_until_applied(request(admin, _PATH, body), ORDER_WAIT_S, admin)
 
     def problem(data: dict[str, Any]) -> str:
         behind = _members_behind(action, order["id"], data)
@@ -86,7 +86,7 @@ def _send_command(body: dict[str, Any], admin: str, token_file: str | None, outp
             return f"not carried out yet on {shorten_names(names)}; see `edge keys list`"
         return f"{data['self']} has not saved the change in {data['file']}" if data.get("saving") else ""
 
-    data = poll(admin, _PATH, token_file, lambda data: not problem(data), _WAIT_S)
+    data = poll(admin, _PATH, lambda data: not problem(data), _WAIT_S)
     if text := problem(data):
         fail(text)
     if output == "json":

@@ -45,9 +45,10 @@ def send_change(path: str, action: str, name: str, options: dict[str, Any]) -> N
         name: what is changed.
         options: those of `node_options`, and fields of the request; None and () stand for fields that were not given.
     """
-    admin, token_file, output = (options.pop(name) for name in ("admin", "token_file", "output"))
+    admin = options.pop("admin")
+    output = options.pop("output")
     body = {name: value for name, value in options.items() if value not in (None, ())}
-    result = send_order(admin, path, token_file, body | {action: name})
+    result = send_order(admin, path, body | {action: name})
     if output == "json":
         print_json(result)
     else:

@@ -39,9 +39,7 @@ _CONFIGURED = "configured"
     help="Duration, e.g. 10m; at most 1d [default: 15m].",
 )
 @node_options
-def log_level(
-    level: str | None, logger: str | None, for_s: int | None, admin: str, token_file: str | None, output: str
-) -> None:
+def log_level(level: str | None, logger: str | None, for_s: int | None, admin: str, output: str) -> None:
     """Show or temporarily change the log level of a node. `configured` restores it now.
 
     LEVEL is debug, info, warning, error or configured.
@@ -51,7 +49,7 @@ def log_level(
     if level is None and given:
         raise ConfigError("log-level", "needs a level", "for example: edge log-level debug --for 10m")
     body = None if level is None else given | {"level": None if level == _CONFIGURED else level}
-    data = request(admin, "/v1/log", token_file, body)
+    data = request(admin, "/v1/log", body)
     if output == "json":
         print_json(data)
     else:

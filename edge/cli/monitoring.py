@@ -38,9 +38,7 @@ _LOOPBACK = re.compile(r"127\.[0-9.]+|::1|localhost")
     help="Also write a configuration for Prometheus, with the members that the node at --admin knows.",
 )
 @connection_options
-def monitoring(
-    directory: str, job: str, runbook_url: str, scrape: bool, admin: str, token_file: str | None
-) -> None:
+def monitoring(directory: str, job: str, runbook_url: str, scrape: bool, admin: str) -> None:
     """Write Prometheus alerts and Grafana dashboards.
 
     They are those of the Helm chart. Run it again after an update: it replaces its own files in DIRECTORY.
@@ -54,8 +52,8 @@ def monitoring(
     step = f"Let Prometheus scrape the admin ports as job {job}, and add to its rule_files: "
     step += str(folder / files.ALERTS_FILE)
     if scrape:
-        urls = admin_urls(request(admin, "/v1/view", token_file))
-        texts[files.PROMETHEUS_FILE] = files.prometheus_config(urls, job, token=read_token(token_file))
+        urls = admin_urls(request(admin, "/v1/view"))
+        texts[files.PROMETHEUS_FILE] = files.prometheus_config(urls, job, token=read_token())
         step = f"Start Prometheus: prometheus --config.file={folder / files.PROMETHEUS_FILE}"
     _write(folder, texts)
     click.echo(f"\nNext steps:\n1. {step}")

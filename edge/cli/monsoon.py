@@ -79,9 +79,9 @@ def off(node: str | None, zone: str | None, cluster: bool, for_s: int | None, **
 
 @monsoon.command()
 @node_options
-def status(admin: str, token_file: str | None, output: str) -> None:
+def status(admin: str, output: str) -> None:
     """Show what is short at a node and its remedies, the levels of all zones, overrides and recent changes."""
-    data = request(admin, "/v1/monsoon", token_file)
+    data = request(admin, "/v1/monsoon")
     if output == "json":
         print_json(data)
         return
@@ -117,9 +117,7 @@ def _scope(node: str | None, zone: str | None, cluster: bool) -> dict[str, Any]:
 
 
 def _override(body: dict[str, Any], options: dict[str, str | None]) -> None:
-    admin = options["admin"] or ""
-    token_file = options["token_file"]
-    result = send_order(admin, "/v1/monsoon", token_file, body)
+    result = send_order(options["admin"] or "", "/v1/monsoon", body)
     if options["output"] == "json":
         print_json(result)
         return

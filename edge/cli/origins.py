@@ -40,7 +40,7 @@ _HOST = click.option(
     ),
 )
 @node_options
-def origins(admin: str, token_file: str | None, output: str) -> None:
+def origins(admin: str, output: str) -> None:
     """List the origins, the best first. STATE says whether this node considers them healthy.
 
     Below them are the live streams that are stuck or have moved. Then follows what `edge origins check`
@@ -48,7 +48,7 @@ def origins(admin: str, token_file: str | None, output: str) -> None:
     """
     if has_subcommand():
         return
-    data = request(admin, _PATH, token_file)
+    data = request(admin, _PATH)
     if output == "json":
         print_json({name: data[name] for name in ("self", "origins", "streams", "chosen") if name in data})
         return
@@ -72,7 +72,7 @@ def origins(admin: str, token_file: str | None, output: str) -> None:
         make_console().print(_stream_table(streams))
     for stream, url in data.get("chosen", {}).items():
         click.echo(printable(f"{stream}: an operator has chosen {url}"))
-    if (checks := _request_checks(admin, token_file)).streams:
+    if (checks := _request_checks(admin)).streams:
         click.echo()
         _print_checks(checks)
 
@@ -81,13 +81,13 @@ def origins(admin: str, token_file: str | None, output: str) -> None:
 @click.argument("stream", default="", metavar="[PATH]")
 @_HOST
 @node_options
-def check(stream: str, host: str, admin: str, token_file: str | None, output: str) -> None:
+def check(stream: str, host: str, admin: str, output: str) -> None:
     """Say whether a dead encoder would be noticed, whether each backup has the stream, and whether it is aligned.
 
     PATH is that of a playlist or MPD, which nobody needs to watch yet. Without it, the streams that are watched at this
     node are checked. The node asks each origin, and waits for its next segment.
     """
-    checks = _request_checks(admin, token_file, stream=stream, host=host)
+    checks = _request_checks(admin, stream=stream, host=host)
     if output == "json":
         print_json(msgspec.to_builtins(checks))
     elif checks.streams:
@@ -190,8 +190,8 @@ def _describe_stream(stream: dict[str, Any]) -> str:
     return "; ".join(parts)
 
 
-def _request_checks(admin: str, token_file: str | None, **query: str) -> StreamChecks:
-    data = request(admin, f"{CHECKS_PATH}?{urlencode(query)}", token_file, timeout_s=CHECK_MAX_S + TIMEOUT_S)
+def _request_checks(admin: str, **query: str) -> StreamChecks:
+    data = request(admin, f"{CHECKS_PATH}?{urlencode(query)}", timeout_s=CHECK_MAX_S + TIMEOUT_S)
     return msgspec.convert(data, StreamChecks)
 
 

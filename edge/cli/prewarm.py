@@ -56,24 +56,19 @@ def parse_time(ctx: click.Context, param: click.Parameter, value: str | None) ->
 @wait_option(_FETCH_S)
 @majority_option
 @node_options
-def prewarm(
-    urls: tuple[str, ...], wait_s: float, admin: str, token_file: str | None, output: str, **options: Any
-) -> None:
+def prewarm(urls: tuple[str, ...], wait_s: float, admin: str, output: str, **options: Any) -> None:
     """Make all nodes fetch URLs before viewers request them.
 
     For a playlist or an MPD they fetch what a player requests first. The exit status is 1 if a node has not stored
     all of it in time; with --at or --cancel, if it has not confirmed the order. --wait 0 returns at once.
     """
     body = {name: value for name, value in options.items() if value is not None}
-    results = [request(admin, _PATH, token_file, body | {"path": _path_of_url(url)}) for url in urls]
+    results = [request(admin, _PATH, body | {"path": _path_of_url(url)}) for url in urls]
     if wait_s:
         deadline = time.monotonic() + wait_s
-        results = [
-            confirm(result, max(deadline - time.monotonic(), _LOOK_S), admin, token_file)
-            for result in results
-        ]
+        results = [confirm(result, max(deadline - time.monotonic(), _LOOK_S), admin) for result in results]
         if options["at"] is None and not options["cancel"]:
-            _add_progress(results, deadline - time.monotonic(), admin, token_file)
+            _add_progress(results, deadline - time.monotonic(), admin)
     if output == "json":
         print_json(results)
         return
@@ -88,9 +83,9 @@ def prewarm(
 
 @click.command(epilog=examples("edge popular", "edge popular -o json"))
 @node_options
-def popular(admin: str, token_file: str | None, output: str) -> None:
+def popular(admin: str, output: str) -> None:
     """List popular and announced content. Streams and segments are sorted by their score for this node."""
-    data = request(admin, _PATH, token_file)
+    data = request(admin, _PATH)
     if output == "json":
         print_json(data)
         return
@@ -128,7 +123,7 @@ def _table(trends: list[dict[str, Any]], titles: tuple[str, str, str], state: st
     return table
 
 
-def _add_progress(results: list[dict[str, Any]], wait_s: float, admin: str, token_file: str | None) -> None:
+def _add_progress(results: list[dict[str, Any]], wait_s: float, admin: str) -> None:
     """Wait until the nodes have tried all objects, and add what each has stored. The command fails if one lacks any."""
 
     def entries(status: dict[str, Any]) -> list[dict[str, Any]]:
@@ -139,7 +134,7 @@ def _add_progress(results: list[dict[str, Any]], wait_s: float, admin: str, toke
         answers = (node for entry in entries(status) for node in entry.get("nodes", {}).values() if node)
         return all(node["begun"] and not node["waiting"] for node in answers)
 
-    status = poll(admin, f"{_PATH}?nodes", token_file, is_done, wait_s)
+    status = poll(admin, f"{_PATH}?nodes", is_done, wait_s)
     for result, entry in zip(results, entries(status), strict=True):
         counts = {name: entry[name] for name in ("stored", "waiting", "failed") if name in entry}
         result["progress"] = {"node": status["self"], **counts}

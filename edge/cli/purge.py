@@ -55,9 +55,7 @@ Event = dict[str, Any]  # as the admin port describes it
 @wait_option(WAIT_S)
 @majority_option
 @node_options
-def purge(
-    wait_s: float, service: str | None, admin: str, token_file: str | None, output: str, **options: Any
-) -> None:
+def purge(wait_s: float, service: str | None, admin: str, output: str, **options: Any) -> None:
     """Purge objects from the cache of every node. Nodes that are away purge them when they return.
 
     The exit status is 1 if a node or another CDN has not confirmed the purge in time.
@@ -69,32 +67,32 @@ def purge(
     named = _read_urls(value) if kind == "urls" else [(f"--{kind}", value)]
     kind = kind.removesuffix("s")
     if service:
-        table = _service_table(request(admin, "/v1/services", token_file))
+        table = _service_table(request(admin, "/v1/services"))
         named = [
             (where, scoped_value)
             for where, value in named
             for scoped_value in _values_in_service(table, service, kind, value)
         ]
     if "urls" in what:
-        events = post_list(admin, "/v1/purge", token_file, named, lambda batch: {"urls": batch} | options)
+        events = post_list(admin, "/v1/purge", named, lambda batch: {"urls": batch} | options)
     else:
         parts = {
             f"{at} of {len(named)} prefixes were accepted": {kind: scoped_value} | options
             for at, (_, scoped_value) in enumerate(named)
         }
-        events = post_all(admin, "/v1/purge", token_file, parts)
+        events = post_all(admin, "/v1/purge", parts)
     deadline = time.monotonic() + wait_s
 
     def wait(event: Event) -> Event:
         left_s = max(deadline - time.monotonic(), min(wait_s, _LOOK_S))
-        return wait_until_applied(event, left_s, admin, token_file)
+        return wait_until_applied(event, left_s, admin)
 
     events = [_wait_for_batches(events, wait)] if "urls" in what else [wait(event) for event in events]
     for purge_event in events:
         print_event(purge_event, output)
     if kind != "tag" and not service and output != "json":
         with suppress(ConfigError):  # the purge itself is accepted
-            _print_other_services(_service_table(request(admin, "/v1/services", token_file)), named)
+            _print_other_services(_service_table(request(admin, "/v1/services")), named)
     if wait_s and not all(map(is_confirmed, events)):
         sys.exit(1)
 

@@ -13,9 +13,9 @@ from edge.net.text import printable
 
 @click.command(epilog=examples("edge quality", "edge quality -o json"))
 @node_options
-def quality(admin: str, token_file: str | None, output: str) -> None:
+def quality(admin: str, output: str) -> None:
     """Show playback quality, bitrate caps and reroutes. Bitrates and caps are in kb/s."""
-    data = request(admin, "/v1/quality", token_file)
+    data = request(admin, "/v1/quality")
     if output == "json":
         print_json(data)
         return

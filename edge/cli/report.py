@@ -65,13 +65,7 @@ def _parse_time(value: str, option: str, now_s: float) -> float:
 )
 @node_options
 def report(
-    event: str,
-    since: str | None,
-    until: str | None,
-    page: str | None,
-    admin: str,
-    token_file: str | None,
-    output: str,
+    event: str, since: str | None, until: str | None, page: str | None, admin: str, output: str
 ) -> None:
     """Show who watched which stream, and what happened.
 
@@ -79,7 +73,7 @@ def report(
     """
     query = urlencode({"event": printable(event), **parse_times(since, until, time.time())})
     try:
-        data = request(admin, f"{PATH}?{query}", token_file, timeout_s=TIMEOUT_S)
+        data = request(admin, f"{PATH}?{query}", timeout_s=TIMEOUT_S)
         found = msgspec.convert(data, Report)
     except msgspec.ValidationError:
         raise ConfigError("--admin", f"{admin} gave no report", "use the admin port of a node") from None

@@ -49,7 +49,6 @@ def revoke(
     file: str | None,
     wait_s: float,
     admin: str,
-    token_file: str | None,
     output: str,
     **options: Any,
 ) -> None:
@@ -75,9 +74,9 @@ def revoke(
         raise ConfigError(
             "--from", f"{file} has {count:,} ids", f"at most {REVOCATIONS_MAX:,} can be revoked at a time"
         )
-    events = post_list(admin, _PATH, token_file, named, lambda batch: {f"{kind}s": batch} | options)
+    events = post_list(admin, _PATH, named, lambda batch: {f"{kind}s": batch} | options)
     ids = [ident for event in events for ident in event["ids"]]
-    last = wait_until_applied(events[-1], wait_s, admin, token_file)  # nodes apply them in order
+    last = wait_until_applied(events[-1], wait_s, admin)  # nodes apply them in order
     last |= {"key": ids[0], "ids": ids, "count": len(ids)}
     if output == "json":
         print_json(last)
@@ -92,12 +91,12 @@ def revoke(
 @click.argument("kind", type=_KINDS, required=False)
 @click.argument("value", required=False)
 @node_options
-def revocations(kind: str | None, value: str | None, admin: str, token_file: str | None, output: str) -> None:
+def revocations(kind: str | None, value: str | None, admin: str, output: str) -> None:
     """Show the latest revocations, or look one up."""
     if kind and not value:
         raise ConfigError("revocations", f"names no {kind}", "add one to the command")
     ids = _ids_of(kind, value, "VALUE") if kind and value else [""]
-    answers = [request(admin, f"{_PATH}?id={wanted_id}", token_file) for wanted_id in ids]
+    answers = [request(admin, f"{_PATH}?id={wanted_id}") for wanted_id in ids]
     ident = ids[-1]
     data = answers[0] | {
         "revocations": [revocation for answer in answers for revocation in answer["revocations"]]
@@ -125,12 +124,12 @@ def revocations(kind: str | None, value: str | None, admin: str, token_file: str
     help="List tokens with at least so many addresses.",
 )
 @node_options
-def shared_tokens(addresses: int, admin: str, token_file: str | None, output: str) -> None:
+def shared_tokens(addresses: int, admin: str, output: str) -> None:
     """List tokens that are used from many addresses.
 
     It counts the addresses of the last minute, on all nodes together.
     """
-    data = request(admin, f"/v1/shared-tokens?addresses={addresses}", token_file)
+    data = request(admin, f"/v1/shared-tokens?addresses={addresses}")
     if output == "json":
         print_json(data)
         return

@@ -41,15 +41,14 @@ def route(path: str, dns: bool, explain: bool, output: str, **query: str | None)
     current view of one node. Exit status 1 if no node accepts the viewer.
     """
     admin = query.pop("admin") or ""
-    token_file = query.pop("token_file")
     if dns:
         if any(query.values()):
             raise click.UsageError(
                 "An answer in DNS depends only on the address: give --dns without a place."
             )
-        _show_dns(request(admin, "/v1/dns?" + urlencode({"address": path}), token_file), explain, output)
+        _show_dns(request(admin, "/v1/dns?" + urlencode({"address": path})), explain, output)
         return
-    data = request(admin, "/v1/route?" + urlencode({"path": path, **query}), token_file)
+    data = request(admin, "/v1/route?" + urlencode({"path": path, **query}))
     if output == "json":
         result = data if explain else {key: data[key] for key in ("query", "answer", "reason")}
         print_json(result)

@@ -75,13 +75,11 @@ def schedule() -> None:
 )
 @majority_option
 @node_options
-def add(
-    name: str, paths: tuple[str, ...], output: str, admin: str, token_file: str | None, **options: Any
-) -> None:
+def add(name: str, paths: tuple[str, ...], output: str, admin: str, **options: Any) -> None:
     """Add or change the event NAME. Before it starts, all nodes prefetch its paths and gossip faster."""
     url_paths = [URL(path).raw_path_qs if "://" in path else path for path in paths]
     body = {key: value for key, value in options.items() if value is not None}
-    result = send_order(admin, _PATH, token_file, body | {"name": name, "paths": url_paths})
+    result = send_order(admin, _PATH, body | {"name": name, "paths": url_paths})
     if output == "json":
         print_json(result)
         return
@@ -94,10 +92,10 @@ def add(
 @click.argument("name")
 @majority_option
 @node_options
-def remove(name: str, majority: bool, admin: str, token_file: str | None, output: str) -> None:
+def remove(name: str, majority: bool, admin: str, output: str) -> None:
     """Remove the event NAME."""
     path = f"{_PATH}/{quote(name, safe='')}{'?majority=1' if majority else ''}"
-    result = send_order(admin, path, token_file, method="DELETE")
+    result = send_order(admin, path, method="DELETE")
     if output == "json":
         print_json(result)
         return
@@ -106,9 +104,9 @@ def remove(name: str, majority: bool, admin: str, token_file: str | None, output
 
 @schedule.command("list")
 @node_options
-def list_(admin: str, token_file: str | None, output: str) -> None:
+def list_(admin: str, output: str) -> None:
     """List planned events, earliest first."""
-    data = request(admin, _PATH, token_file)
+    data = request(admin, _PATH)
     if output == "json":
         print_json(data["events"])
         return
@@ -128,9 +126,9 @@ def list_(admin: str, token_file: str | None, output: str) -> None:
 
 @schedule.command()
 @node_options
-def status(admin: str, token_file: str | None, output: str) -> None:
+def status(admin: str, output: str) -> None:
     """Show for each event whether the live nodes have enough capacity, and how many nodes to add."""
-    data = request(admin, _PATH, token_file)
+    data = request(admin, _PATH)
     if output == "json":
         print_json(data)
         return

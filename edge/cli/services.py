@@ -19,11 +19,11 @@ _DEFAULT_ORIGINS = "those of section cache"
 
 @click.group(cls=ListingGroup, epilog=examples("edge services", "edge services check edge.toml"))
 @node_options
-def services(admin: str, token_file: str | None, output: str) -> None:
+def services(admin: str, output: str) -> None:
     """List the services of a node. REQUESTS and HITS are counted since it started."""
     if has_subcommand():
         return
-    data = request(admin, "/v1/services", token_file)
+    data = request(admin, "/v1/services")
     if output == "json":
         print_json(data)
         return

@@ -33,20 +33,20 @@ def signing_keys() -> None:
 
 @signing_keys.command("list")
 @node_options
-def list_keys(admin: str, token_file: str | None, output: str) -> None:
+def list_keys(admin: str, output: str) -> None:
     """List the keys, how many nodes have each, and how many sessions have used it in the last minute."""
-    _print_keys(request(admin, _PATH, token_file), output)
+    _print_keys(request(admin, _PATH), output)
 
 
 @signing_keys.command()
 @click.argument("file")
 @_SERVICE
 @node_options
-def add(file: str, service: str, admin: str, token_file: str | None, output: str) -> None:
+def add(file: str, service: str, admin: str, output: str) -> None:
     """Add the public keys in the JWKS FILE to all nodes. Exit status 1: a member may not have them yet."""
     keys = public_keys(read_keys_file(file, "FILE"), file, "FILE")
     for _, jwk in keys:
-        request(admin, _PATH, token_file, {"add": jwk, "service": service})
+        request(admin, _PATH, {"add": jwk, "service": service})
 
     def is_done(data: dict[str, Any]) -> bool:
         everywhere = {
@@ -57,7 +57,7 @@ def add(file: str, service: str, admin: str, token_file: str | None, output: str
     problem = (
         "not all members have confirmed the key; sign with it only when a repetition of this command succeeds"
     )
-    _confirm(is_done, problem, admin, token_file, output)
+    _confirm(is_done, problem, admin, output)
 
 
 @signing_keys.command()
@@ -65,9 +65,9 @@ def add(file: str, service: str, admin: str, token_file: str | None, output: str
 @click.option("--force", is_flag=True, help="Also if sessions use it, or may. Their viewers are refused.")
 @_SERVICE
 @node_options
-def remove(admin: str, token_file: str | None, output: str, **fields: Any) -> None:
+def remove(admin: str, output: str, **fields: Any) -> None:
     """Remove key KID from all nodes, unless sessions use it. Exit status 1: a member may still have it."""
-    request(admin, _PATH, token_file, fields)
+    request(admin, _PATH, fields)
 
     def is_done(data: dict[str, Any]) -> bool:
         held = {(key["service"], key["id"]) for key in data["keys"]}
@@ -76,14 +76,12 @@ def remove(admin: str, token_file: str | None, output: str, **fields: Any) -> No
     problem = (
         "not all members have confirmed the removal; the others may still accept the key (see `edge events`)"
     )
-    _confirm(is_done, problem, admin, token_file, output)
+    _confirm(is_done, problem, admin, output)
 
 
-def _confirm(
-    is_done: Callable[[dict[str, Any]], bool], problem: str, admin: str, token_file: str | None, output: str
-) -> None:
+def _confirm(is_done: Callable[[dict[str, Any]], bool], problem: str, admin: str, output: str) -> None:
     """Print the keys once an order is applied. If it is not in time, the command fails with `problem`."""
-    data = poll(admin, _PATH, token_file, is_done, WAIT_S)
+    data = poll(admin, _PATH, is_done, WAIT_S)
     _print_keys(data, output)
     if not is_done(data):
         fail(problem)

@@ -96,7 +96,7 @@ class NodeMonitor:
 )
 @click.option("--once", is_flag=True, help="Print once and exit.")
 @node_options
-def top(every_s: float, sort: str, once: bool, admin: str, token_file: str | None, output: str) -> None:
+def top(every_s: float, sort: str, once: bool, admin: str, output: str) -> None:
     """Watch the cluster as one node sees it. Press q or Ctrl-C to quit."""
     out = make_console()
     if not once and output == "table" and not out.is_terminal:
@@ -104,7 +104,7 @@ def top(every_s: float, sort: str, once: bool, admin: str, token_file: str | Non
         raise ConfigError("top", "needs a terminal", hint)
 
     async def work(stop: asyncio.Event) -> None:
-        async with open_session(token_file, _TIMEOUT) as http:
+        async with open_session(_TIMEOUT) as http:
             monitor = NodeMonitor(http, admin)
             await monitor.refresh()
             if once:

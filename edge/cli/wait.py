@@ -45,20 +45,20 @@ class Outcome(NamedTuple):
     help="Give up after this time, with exit status 1.",
 )
 @connection_options
-def wait(timeout_s: int, admin: str, token_file: str | None) -> None:
+def wait(timeout_s: int, admin: str) -> None:
     """Wait until a node is back after a restart.
 
     The node must be ready, its nginx must have current rules, and the other members must see it alive. This must hold
     for 5 s, so that a load balancer has taken it back; for 15 s if members cannot confirm it. Then restart the next.
     """
-    outcome = asyncio.run(wait_for_node(admin.rstrip("/"), token_file, timeout_s))
+    outcome = asyncio.run(wait_for_node(admin.rstrip("/"), timeout_s))
     if not outcome.is_ready:
         click.echo(printable(f"edge: the node is not ready after {timeout_s} s: {outcome.text}"), err=True)
         sys.exit(1)
     click.echo(printable(outcome.text))
 
 
-async def wait_for_node(admin: str, token_file: str | None, timeout_s: float) -> Outcome:
+async def wait_for_node(admin: str, timeout_s: float) -> Outcome:
     """Check a node until it has been ready for long enough, or the time is over.
 
     Raises:
@@ -66,7 +66,7 @@ async def wait_for_node(admin: str, token_file: str | None, timeout_s: float) ->
     """
     missing = f"{admin} gives no answer"
     ready_at = math.inf
-    session = open_session(token_file, aiohttp.ClientTimeout(total=TIMEOUT_S))
+    session = open_session(aiohttp.ClientTimeout(total=TIMEOUT_S))
     with suppress(TimeoutError):
         async with session as http, asyncio.timeout(timeout_s):
             while True:

@@ -9,13 +9,13 @@ from programs import run_edge
 
 
 async def wait(node, timeout_s=30):
-    return await wait_for_node(node.member.admin, None, timeout_s)
+    return await wait_for_node(node.member.admin, timeout_s)
 
 
 async def test_waits_for_the_port_for_readiness_and_for_the_load_balancer(running):
     await running.start("pune")
     admin = str(reserve_address())
-    waiting = asyncio.create_task(wait_for_node(f"http://{admin}", None, 60))
+    waiting = asyncio.create_task(wait_for_node(f"http://{admin}", 60))
     await asyncio.sleep(3)
     started_at = time.monotonic()
     await running.start("delhi", admin__bind=admin, node__ready_delay_s="8")
