@@ -150,7 +150,7 @@ class Fills:
         limits = (self._limit, self._reloads) if key.is_blocking_reload else (self._limit,)
         if self._is_closed or not all(limit.has_space(claim) for limit in limits):
             failure = Failure.CLOSING if self._is_closed else Failure.TOO_MANY_FILLS
-            self.counters.fill_failed(failure.value)
+            self.counters.fill_errors[failure.value] += 1
             return failure
         # A 304 would confirm the wrong variant.
         stale = stale if stale and fits(stale, fetch.forwarded) else None
@@ -216,9 +216,10 @@ class Fills:
         service.fills += 1
         if isinstance(outcome, FillResult) and outcome.response.playlist:
             self.on_playlist(fetch, outcome)
-        self.counters.fill_ended("failed" if isinstance(outcome, Failure) else fill.source, now - started_at)
+        ending = "failed" if isinstance(outcome, Failure) else fill.source
+        self.counters.fill_s[ending].observe(now - started_at)
         if isinstance(outcome, Failure):
-            self.counters.fill_failed(outcome.value)
+            self.counters.fill_errors[outcome.value] += 1
             service.fill_errors += 1
             service.origin_errors += outcome.is_servers_fault
             # A prefetch may have failed only because it had to wait for the fills of viewers.

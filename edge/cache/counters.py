@@ -1,12 +1,15 @@
 """Counters of the cache. The names are those of the metrics, without `edge_cache_`."""
 
+from collections import defaultdict
 from dataclasses import dataclass, field
+from functools import partial
 
 from edge.state.histogram import Histogram
 
 # How a fill can end: `waited` if it waited for the origin to have the object.
 OUTCOMES = ("origin", "peer", "waited", "failed")
 _FILLS_S = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0)
+_by_reason = partial(defaultdict[str, int], int)
 
 
 @dataclass(slots=True)
@@ -44,30 +47,10 @@ class CacheCounters:
     disk_junk: int = 0  # other files found there; they are not touched
     disk_written: int = 0  # stored responses
     disk_written_bytes: int = 0
-    disk_skipped: dict[str, int] = field(default_factory=dict)  # responses stored in memory only, by reason
-    disk_errors: dict[str, int] = field(default_factory=dict)  # by reason
-    peer_errors: dict[str, int] = field(default_factory=dict)  # failed requests to other nodes, by reason
-    fill_errors: dict[str, int] = field(default_factory=dict)  # failed fills, by reason
+    disk_skipped: defaultdict[str, int] = field(default_factory=_by_reason)  # stored in memory only
+    disk_errors: defaultdict[str, int] = field(default_factory=_by_reason)
+    peer_errors: defaultdict[str, int] = field(default_factory=_by_reason)  # of requests to other nodes
+    fill_errors: defaultdict[str, int] = field(default_factory=_by_reason)  # failed or refused fills
     fill_s: dict[str, Histogram] = field(
         default_factory=lambda: {outcome: Histogram(_FILLS_S) for outcome in OUTCOMES}
     )
-
-    def disk_skip(self, reason: str) -> None:
-        """Count a response that is stored in memory only."""
-        self.disk_skipped[reason] = self.disk_skipped.get(reason, 0) + 1
-
-    def disk_failed(self, reason: str) -> None:
-        """Count a disk error."""
-        self.disk_errors[reason] = self.disk_errors.get(reason, 0) + 1
-
-    def fill_ended(self, outcome: str, took_s: float) -> None:
-        """Count the duration of a fill; `outcome` is one of `OUTCOMES`."""
-        self.fill_s[outcome].observe(took_s)
-
-    def fill_failed(self, reason: str) -> None:
-        """Count a failed or refused fill."""
-        self.fill_errors[reason] = self.fill_errors.get(reason, 0) + 1
-
-    def peer_failed(self, reason: str) -> None:
-        """Count a failed request to another node."""
-        self.peer_errors[reason] = self.peer_errors.get(reason, 0) + 1

@@ -27,8 +27,8 @@ def test_each_count_is_added_once(caches):
     sums, *parts = caches
     for part in parts:
         part.counters.fills += 2
-        part.counters.fill_failed("tls")
-        part.counters.fill_ended("peer", 0.25)
+        part.counters.fill_errors["tls"] += 1
+        part.counters.fill_s["peer"].observe(0.25)
     exchange(*caches)
     exchange(*caches)
     counters = sums.counters

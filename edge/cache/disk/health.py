@@ -54,7 +54,7 @@ class DiskHealth:
 
     def read_late(self) -> None:
         """Count a read that took too long, and pause reading."""
-        self.counters.disk_failed("timeout")
+        self.counters.disk_errors["timeout"] += 1
         if self.readable:
             log.warning(
                 "the cache's disk is too slow; objects come from the origin, and it tries again in %g s",
@@ -64,4 +64,4 @@ class DiskHealth:
 
     def failed(self, error: OSError) -> None:
         """Count another error, without a pause."""
-        self.counters.disk_failed(failure_reason(error))
+        self.counters.disk_errors[failure_reason(error)] += 1

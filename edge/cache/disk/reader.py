@@ -121,7 +121,7 @@ class Reader:
         except TimeoutError:
             context.health.read_late()
         except BusyError:
-            context.counters.disk_failed("busy")
+            context.counters.disk_errors["busy"] += 1
         except DamagedError, BrokenBodyError, FileNotFoundError:
             self._on_damaged(key, entry)
         except OSError as error:
@@ -132,7 +132,7 @@ class Reader:
 
     def _on_damaged(self, key: str, entry: Entry) -> None:
         if self.index.peek(key) is entry:  # otherwise the file was removed on purpose
-            self.context.counters.disk_failed("damaged")
+            self.context.counters.disk_errors["damaged"] += 1
             self.index.drop(key)
 
 

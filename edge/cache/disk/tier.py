@@ -58,7 +58,7 @@ async def open_tier(context: DiskContext, wall: Callable[[], float]) -> DiskTier
     files = Files(root, streams)
     folder = await asyncio.to_thread(open_folder, root, files, wall(), settings.disk_away_max_s)
     if folder is None:
-        context.counters.disk_failed("full")
+        context.counters.disk_errors["full"] += 1
         log.error("the disk of %s is full; objects are stored in memory only until this node restarts", root)
         return None
     tier = DiskTier(files, streams, folder, Clocks(wall() - context.clock()), context)
@@ -142,7 +142,7 @@ class DiskTier:
         ):
             reason = "too_large"
         if reason:
-            self._counters.disk_skip(reason)
+            self._counters.disk_skipped[reason] += 1
             self.drop(response.key)
             return False
         self._serial += 1
@@ -251,7 +251,7 @@ class DiskTier:
     def _restore(self, serial: int, header: ObjectHeader | None) -> None:
         """Add a file to the index, unless it is damaged, purged or replaced by a newer one."""
         if header is None:
-            self._counters.disk_failed("damaged")
+            self._counters.disk_errors["damaged"] += 1
             self._writer.remove(serial)
             return
         assert self._purges is not None

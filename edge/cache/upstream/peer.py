@@ -140,7 +140,7 @@ class Peers:
             if error.failure.is_unconnected:
                 self._on_outage(source, error.failure)
             if not source.cached_only:
-                self.counters.peer_failed(error.failure.value)
+                self.counters.peer_errors[error.failure.value] += 1
                 if error.failure is Failure.PURGED and not no_cache:
                     return await self.fetch(fetch, source, no_cache=True)
             raise
@@ -149,7 +149,7 @@ class Peers:
         if isinstance(response.body, ArrivingBody):
             response.body.reading.add_done_callback(self._on_body_end)
         if is_stale_copy(response):
-            self.counters.fill_failed(STALE_COPY)
+            self.counters.fill_errors[STALE_COPY] += 1
             self.origins.services.counters_of(fetch.key.service).origin_errors += 1
         return response
 
@@ -183,7 +183,7 @@ class Peers:
 
     def _on_body_end(self, reading: asyncio.Future[None]) -> None:
         if not reading.cancelled() and isinstance(error := reading.exception(), UpstreamError):
-            self.counters.peer_failed(error.failure.value)
+            self.counters.peer_errors[error.failure.value] += 1
 
     def _on_outage(self, source: FillSource, failure: Failure) -> None:
         """Log a warning if no connection to a node was possible for `WARN_AFTER_S`, although it is alive in gossip."""

@@ -331,7 +331,7 @@ class Sources:
         worse = [other for other in attempts[: attempts.index(attempt)] if other.is_worse and has_object]
         for other in worse:
             if other.running and other.source.node:
-                self.counters.peer_failed(Failure.SLOW.value)
+                self.counters.peer_errors[Failure.SLOW.value] += 1
         self._judge_shield(attempt, worse)
         names = {other.source.node for other in worse}
         health.on_answer(attempt.source.node, now - attempt.started_at, names, now)
