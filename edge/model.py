@@ -157,6 +157,10 @@ class Status(IntEnum):
     LEFT = 3
 
 
+PRESENT = (Status.ALIVE, Status.SUSPECT)  # may still be running
+MISSING = (Status.SUSPECT, Status.UNREACHABLE)  # do not answer, and have not left
+
+
 GENERATION_MAX = 2**40  # seconds; a higher one is invalid, and would not fit into an incarnation
 COUNTER_BITS = 16
 _FRACTION_BITS = 12  # of the counter, which starts with the fraction of the second

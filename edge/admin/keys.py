@@ -14,15 +14,13 @@ from aiohttp import web
 
 from edge.admin.events import create_event_response
 from edge.decide.orders.table import KEY_COMMANDS, Text
-from edge.model import ConfigError, Status
+from edge.model import PRESENT, ConfigError, Status
 from edge.net.sockets import is_from_this_machine
 from edge.node.orders.events import DurableEvents
 from edge.node.orders.keyring import KeyringManager
 from edge.wire import key_commands
 from edge.wire.key_commands import KeyCommand
 from edge.wire.keys import RING_MAX, fingerprint, key_id, parse_key
-
-_LIVE = (Status.ALIVE, Status.SUSPECT)
 
 
 @dataclass(eq=False, repr=False)
@@ -149,7 +147,7 @@ class KeysApi:
         }
 
     def _live_names(self) -> list[str]:
-        return [node.member.name for node in self.keyring.node.view().nodes if node.member.status in _LIVE]
+        return [node.member.name for node in self.keyring.node.view().nodes if node.member.status in PRESENT]
 
 
 def _is_private(request: web.Request) -> bool:

@@ -13,7 +13,7 @@ from edge.gossip.core import Core
 from edge.gossip.detection.partition import PartitionDetector
 from edge.gossip.outbox import Outbox
 from edge.gossip.publish import Publisher
-from edge.model import Address, Durable, Member, Status
+from edge.model import MISSING, Address, Durable, Member, Status
 from edge.state.orders.events import TICK_BITS
 from edge.state.token_bucket import TokenBucket
 from edge.wire.errors import DecodeError
@@ -29,7 +29,6 @@ _BURST_S = 2.0  # unused budget is kept for so long
 _BEFORE_PARTITION_S = 5.0  # events older than this at the start of a partition are known on both sides
 _RECENT_S = 60.0  # events that are sent if this node sees no partition
 _ACTIVE_S = 30.0  # after its last datagram here, a missing member still gets replies on this path
-_MISSING = (Status.SUSPECT, Status.UNREACHABLE)
 
 
 class Backup:
@@ -130,7 +129,7 @@ class Backup:
         core = self._core
         if not core.me.backup:
             return []
-        missing = (peer for peer in core.members.peers() if peer.status in _MISSING)
+        missing = (peer for peer in core.members.peers() if peer.status in MISSING)
         return [
             peer.member
             for peer in missing

@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from edge.gossip.core import Core
 from edge.gossip.outbox import MESSAGE_MAX_BYTES
 from edge.gossip.timers import Action, Timer
-from edge.model import Address, Member, Status, generation_of
+from edge.model import PRESENT, Address, Member, generation_of
 from edge.wire.bulk import FRAME_MAX_BYTES, BulkRecord, BulkRequest, decode_records
 from edge.wire.errors import DecodeError
 from edge.wire.messages import Announce, encode
@@ -31,7 +31,6 @@ _PAUSE_MIN_S = 5.0  # after a bulk sync; doubled after each one that failed or b
 _PAUSE_MAX_S = 600.0
 CANDIDATES_MAX = 16
 _MEMBER_MAX_BYTES = 3 * MESSAGE_MAX_BYTES  # record, load and popularity of one member
-_PRESENT = (Status.ALIVE, Status.SUSPECT)
 
 Apply = Callable[[BulkRecord, Address, float], None]
 
@@ -176,7 +175,7 @@ class Bulk:
         usable = [
             member
             for member in known
-            if member.admin and member.status in _PRESENT and member.name != core.name
+            if member.admin and member.status in PRESENT and member.name != core.name
         ]
         near = [member for member in usable if member.zone == core.me.zone]
         return core.rng.choice(near or usable) if usable else None

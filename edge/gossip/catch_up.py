@@ -7,7 +7,7 @@ from edge.gossip.joiner import Joiner
 from edge.gossip.purge_sync import PurgeSync
 from edge.gossip.purges import Purges
 from edge.gossip.sync import Sync
-from edge.model import HARD, SOFT, Status
+from edge.model import HARD, PRESENT, SOFT
 
 PATIENCE_S = 3.0  # for a first peer, and for equal tables of members and events
 SEEDS_PATIENCE_S = 1.0  # for the other seeds, because the first one to answer may have been away too
@@ -46,7 +46,7 @@ class CatchUp:
     def _check(self, now: float) -> None:
         core = self.core
         waited_s = now - self._started_at
-        members = core.others(Status.ALIVE, Status.SUSPECT)
+        members = core.others(*PRESENT)
         for member in members:
             if len(self._asked) < _ASKED_MAX and member.name not in self._asked:
                 self._asked[member.name] = None

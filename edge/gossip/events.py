@@ -13,12 +13,11 @@ from edge.gossip.ack_latency import AckLatency
 from edge.gossip.core import Core
 from edge.gossip.outbox import MESSAGE_MAX_BYTES
 from edge.gossip.propagation import PropagationLatency
-from edge.model import Address, Durable, EventKind, Status
+from edge.model import PRESENT, Address, Durable, EventKind
 from edge.state.bounded import BoundedDict
 from edge.state.orders.events import AHEAD_MAX_MS, NEVER_EVICTED, TICK_BITS, EventLog, HybridClock, digest_of
 from edge.wire.messages import EventMessage, LoadRow, encode
 
-_PRESENT = (Status.ALIVE, Status.SUSPECT)
 _EXPIRE_EVERY_S = 1.0
 _HISTORY = 256  # earlier digests of this node that acknowledgements are compared with
 _APPLIED_MASK = (1 << 32) - 1
@@ -216,7 +215,7 @@ class Events:
     def other_nodes(self) -> list[str]:
         """Return the other members that should apply events: live ones, and those lost in a partition."""
         peers = (peer for peer in self._core.members.peers() if peer.member.name != self._core.name)
-        return [peer.member.name for peer in peers if peer.partitioned or peer.member.status in _PRESENT]
+        return [peer.member.name for peer in peers if peer.partitioned or peer.member.status in PRESENT]
 
     def events(self) -> list[Durable]:
         """Return all unexpired events, oldest first."""

@@ -13,7 +13,7 @@ from edge.gossip.members import Peer
 from edge.gossip.membership import Membership
 from edge.gossip.name_guard import NameGuard
 from edge.gossip.sync import Sync
-from edge.model import Address, Member, Status, generation_of
+from edge.model import PRESENT, Address, Member, Status, generation_of
 from edge.state.bounded import BoundedDict
 from edge.wire.messages import Announce, Join, JoinReply, encode, encode_record
 
@@ -21,7 +21,6 @@ _SEEDS_AT_ONCE = 8
 _RETRY_MIN_S = 0.25
 _RETRY_MAX_S = 5.0
 _CHECK_EVERY_S = 0.1
-_PRESENT = (Status.ALIVE, Status.SUSPECT)
 _SEEDS_MAX = 1024
 
 
@@ -71,7 +70,7 @@ class Joiner:
         if seed == self._core.me.address:
             return SeedState.OWN
         peer = self._core.members.by_address(seed)
-        is_member = peer is not None and peer.member.status in _PRESENT
+        is_member = peer is not None and peer.member.status in PRESENT
         return SeedState.ANSWERS if is_member else self._states.get(seed, SeedState.SILENT)
 
     def on_refused(self, address: Address) -> None:
@@ -87,7 +86,7 @@ class Joiner:
             return
         peer = core.members.get(member.name)
         known = peer.member.incarnation if peer and _is_older_run(member, peer) else 0
-        if peer and not known and peer.member.status in _PRESENT and peer.member.address != member.address:
+        if peer and not known and peer.member.status in PRESENT and peer.member.address != member.address:
             self._check_holder(peer.member, message, source, now)
             return
         self._admit(message, source, known, now)
@@ -133,7 +132,7 @@ class Joiner:
     def _contact_seeds(self, now: float) -> None:
         """Send a join to some seeds: often while this node is alone, else every `reseed_s`."""
         core = self._core
-        alone = not core.members.count_others(core.name, *_PRESENT)
+        alone = not core.members.count_others(core.name, *PRESENT)
         seeds = [address for address in self._seeds if address != core.me.address]
         if not self._seed_answered:
             core.counters.seeds_failed += 1

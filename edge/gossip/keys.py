@@ -21,7 +21,7 @@ from edge.gossip.event_queue import Emit
 from edge.gossip.identity import Identity
 from edge.gossip.members import MemberTable
 from edge.gossip.timers import Timer, Timers
-from edge.model import Address, Member, Status, first_version, shorten_names
+from edge.model import PRESENT, Address, Member, Status, first_version, shorten_names
 from edge.state.bounded import BoundedDict
 from edge.wire.compress import default_compressor
 from edge.wire.errors import Drop
@@ -33,7 +33,6 @@ _CHECK_EVERY_S = 0.25
 _UNKNOWN_KEY_EVERY_S = 60.0  # at most one event about unknown keys in this time
 _BLOCKED_AFTER_S = 5.0  # after which an event tells what blocks a change
 _ADDRESSES_MAX = 256
-_PRESENT = (Status.ALIVE, Status.SUSPECT)
 
 
 class Keys:
@@ -150,12 +149,12 @@ class Keys:
 
     def members_without(self, key: int) -> list[str]:
         """Return the live members that have not reported this key id."""
-        others = self._members.select(_PRESENT, exclude=self._name)
+        others = self._members.select(PRESENT, exclude=self._name)
         return [member.name for member in others if key not in self.ids_of(member.name)]
 
     def members_needing(self, key: int) -> list[str]:
         """Return the members that would send undecryptable datagrams if this node removed the key."""
-        statuses = _PRESENT if key in self._forced else (*_PRESENT, Status.UNREACHABLE)
+        statuses = PRESENT if key in self._forced else (*PRESENT, Status.UNREACHABLE)
         remaining = self._ids.replace(bytes((key,)), b"")
         others = self._members.select(statuses, exclude=self._name)
         return [member.name for member in others if not _has_primary_in(self.ids_of(member.name), remaining)]

@@ -17,6 +17,7 @@ from edge.gossip.trust.signatures import RETRY_S
 from edge.model import (
     GENERATION_MAX,
     KEY_BYTES,
+    PRESENT,
     Address,
     Member,
     Status,
@@ -34,7 +35,6 @@ _REMOVE_EVERY_S = 30.0
 PARTITIONED_KEEP_S = 86_400.0  # for members on the other side of a partition, which can last hours
 _EXTRA_PING_S = 0.25  # wait for the answer to one more ping before a suspect is declared unreachable
 _DEFER_S = 0.25  # until the next check, while the partition detector defers a verdict
-_PRESENT = (Status.ALIVE, Status.SUSPECT)
 
 
 class Membership:
@@ -99,7 +99,7 @@ class Membership:
     def suspect(self, name: str, now: float) -> None:
         """Suspect a member, or confirm its suspicion, because this node's probe failed."""
         peer = self._core.members.get(name)
-        if peer is None or peer.member.status not in _PRESENT:
+        if peer is None or peer.member.status not in PRESENT:
             return
         self.merge_claim(Claim(name, peer.member.incarnation, Status.SUSPECT, self._core.name), now)
 
@@ -141,7 +141,7 @@ class Membership:
         me = self._core.me
         encoded = self._update_me(me.incarnation, Status.LEFT, now)
         self._core.broadcasts.urgent.put(me.name, encoded, self._core.retransmit_limit())
-        for member in self._core.sample(_LEAVE_FANOUT, *_PRESENT):
+        for member in self._core.sample(_LEAVE_FANOUT, *PRESENT):
             self._core.outbox.send(member.address, encoded)
 
     def _on_own_status(self, incarnation: int, status: Status, now: float, source: Address | None) -> None:
@@ -224,7 +224,7 @@ class Membership:
         core = self._core
         if core.members.get(member.name) is not None or core.members.by_address(member.address) is None:
             return False
-        names = sum(other.address == member.address for other in core.others(*_PRESENT))
+        names = sum(other.address == member.address for other in core.others(*PRESENT))
         if names < NAMES_PER_ADDRESS_MAX:
             return False
         core.counters.names_refused += 1
@@ -261,7 +261,7 @@ class Membership:
         if change.before and generation_of(change.before.incarnation) != generation_of(member.incarnation):
             core.keys.forget(member.name)
             self._return_reports(member)
-        if member.status is Status.ALIVE and (change.before is None or change.before.status not in _PRESENT):
+        if member.status is Status.ALIVE and (change.before is None or change.before.status not in PRESENT):
             core.peer_selector.add(member)
         suspicion = self._suspicions.pop(member.name, None)
         if suspicion:

@@ -9,11 +9,10 @@ from dataclasses import dataclass
 
 from edge.gossip.core import Core
 from edge.gossip.name_guard import NameGuard
-from edge.model import Address, Member, Status, generation_of
+from edge.model import PRESENT, Address, Member, generation_of
 from edge.wire.messages import encode_record
 
 _SECOND_S = 2.0  # time for a second process with this node's name to notice the first one and to end
-_PRESENT = (Status.ALIVE, Status.SUSPECT)
 
 OnRecord = Callable[[Member, Address | None, float], None]  # record, its sender, time
 
@@ -44,7 +43,7 @@ class NameDisputes:
             return False
         ahead = generation_of(member.incarnation) - generation_of(me.incarnation)
         is_first = ahead < 0 or (ahead == 0 and member.address < me.address)
-        if is_first and (ahead == 0 or not started) and member.status in _PRESENT:
+        if is_first and (ahead == 0 or not started) and member.status in PRESENT:
             self._check_first(member, source, now)
             return True
         if not is_first and (ahead == 0 or started):

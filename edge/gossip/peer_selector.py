@@ -18,13 +18,12 @@ from enum import Enum, auto
 
 from edge.gossip.members import MemberTable
 from edge.gossip.regions import Regions
-from edge.model import Member, Status
+from edge.model import PRESENT, Member
 
 BRIDGES_FROM = 50
 BRIDGE_SHARE = 0.2  # of the members of a large zone
 ZONE_PEERS_MIN = 4  # with fewer other members in its zone a node does not prefer it
 OTHER_REGIONS_SHARE = 0.1
-_PRESENT = (Status.ALIVE, Status.SUSPECT)
 
 
 def is_bridge(name: str, zone_peers: list[str]) -> bool:
@@ -87,7 +86,7 @@ class PeerSelector:
             names = self._rounds[scope]
             while names:
                 peer = self.members.get(names.pop())
-                if not peer or peer.member.status not in _PRESENT or peer.partitioned:
+                if not peer or peer.member.status not in PRESENT or peer.partitioned:
                     continue
                 # The round may have begun before the cluster became large.
                 if self.regions.is_other(peer.member.name) == (scope is _Scope.OTHER_REGIONS):
@@ -102,7 +101,7 @@ class PeerSelector:
         elif self.regions.are_summed:
             peers = [peer for name in self.regions.own if (peer := self.members.get(name))]
         reachable = [peer.member for peer in peers if not peer.partitioned]
-        members = [member for member in reachable if member.status in _PRESENT and member.name != me.name]
+        members = [member for member in reachable if member.status in PRESENT and member.name != me.name]
         near = [member.name for member in members if member.zone == me.zone]
         uses_zones = self.far_share < 1 and len(near) >= ZONE_PEERS_MIN
         names = near if uses_zones else []

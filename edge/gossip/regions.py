@@ -16,7 +16,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from edge.gossip.members import MemberTable
-from edge.model import REPORT_STEPS_PER_S, Member, Status
+from edge.model import PRESENT, REPORT_STEPS_PER_S, Member, Status
 
 OTHERS_FROM = 400
 REGION_MIN = 5  # members of the own region, including this node, without which it is no unit
@@ -55,7 +55,7 @@ class Regions:
         self.reporters = {}
         self.own = []
         if self.are_summed:
-            present = self.members.select((Status.ALIVE, Status.SUSPECT), exclude="")
+            present = self.members.select(PRESENT, exclude="")
             self.own = [member.name for member in present if member.region == self._region]
             self.reporters = _choose_reporters(present)
 

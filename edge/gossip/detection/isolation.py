@@ -9,7 +9,7 @@ import math
 from collections.abc import Callable
 
 from edge.gossip.core import Core
-from edge.model import Member, Status
+from edge.model import PRESENT, Member
 from edge.wire.messages import Ping, PingReq, encode
 
 _SILENT_PERIODS = 2  # of probes, in which about five datagrams are expected
@@ -67,7 +67,7 @@ class RegionIsolation:
         core = self._core
         near = list[Member]()
         far = list[Member]()
-        for member in core.others(Status.ALIVE, Status.SUSPECT):
+        for member in core.others(*PRESENT):
             (near if member.region == core.me.region else far).append(member)
         for member in core.rng.sample(far, min(_PINGS, len(far))):
             core.outbox.send(member.address, encode(Ping(0, core.name, member.name)))

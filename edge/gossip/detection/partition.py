@@ -14,7 +14,7 @@ from edge.gossip.detection.isolation import RegionIsolation
 from edge.gossip.member_counts import MemberCounts
 from edge.gossip.members import Change, Peer
 from edge.gossip.timers import Timer
-from edge.model import Address, Member, Status, shorten_names
+from edge.model import MISSING, PRESENT, Address, Member, Status, shorten_names
 from edge.state.view import Partition
 
 _CHECK_DELAY_S = 0.02  # so that changes that arrive together are evaluated together,
@@ -29,8 +29,6 @@ _NEAR = 0.5  # score from which losses count as correlated; below it a partition
 _NEAR_LOST_MIN = 3
 _GRACE_S = 5.0  # for suspects when a partition may be starting or has just ended
 _NAMES_MAX = 12  # in the text of an event
-_MISSING = (Status.SUSPECT, Status.UNREACHABLE)
-_PRESENT = (Status.ALIVE, Status.SUSPECT)
 
 
 class PartitionDetector:
@@ -69,11 +67,11 @@ class PartitionDetector:
         """Note a new member record. A member that was already missing when we first heard of it is not a loss."""
         before = change.before
         member = change.after
-        if member.status not in _MISSING:
+        if member.status not in MISSING:
             self._missing.pop(member.name, None)
             if member.status is Status.ALIVE and self._core.members.is_partitioned(member.name):
                 self._on_return(member, now)
-        elif before is not None and before.status in (Status.ALIVE, Status.SUSPECT):
+        elif before is not None and before.status in PRESENT:
             self._missing.setdefault(member.name, now)
         else:
             return
@@ -167,7 +165,7 @@ class PartitionDetector:
     def _find_cut_off(self) -> list[Member]:
         """The members of other regions that no probe has found missing."""
         region = self._core.me.region
-        others = self._core.others(*_PRESENT)
+        others = self._core.others(*PRESENT)
         return [member for member in others if member.region != region and member.name not in self._missing]
 
     def _is_settled(self, now: float) -> bool:

@@ -16,7 +16,7 @@ from edge.gossip.members import Peer
 from edge.gossip.membership import Membership
 from edge.gossip.sync import Sync
 from edge.gossip.timers import Timer
-from edge.model import Address, Member, Status
+from edge.model import PRESENT, Address, Member, Status
 from edge.wire.messages import Ack, Nack, Ping, PingReq, encode
 
 DIRECT_TRIES = 3  # with 25% loss in each direction 44% of single pings fail, but only 9% of three in a row
@@ -25,7 +25,6 @@ _EXTRA_PROBES = 3  # started early when neither a member nor any helper answered
 _PROBES_MAX = 8  # unless this many are in flight
 _RESTARTS_MAX = 3  # of one probe
 ZONES_MAX = 1024
-_PRESENT = (Status.ALIVE, Status.SUSPECT)
 _CLOCK_STEP_S = 5.0  # a larger change of a measured offset means that the clock was set
 
 
@@ -212,14 +211,14 @@ class Prober:
         """
         for new_round in (False, True):
             if new_round:
-                self._round = [member.name for member in self._core.others(*_PRESENT)]
+                self._round = [member.name for member in self._core.others(*PRESENT)]
                 self._core.rng.shuffle(self._round)
             while self._round:
                 name = self._round.pop()
                 peer = self._core.members.get(name)
                 if (
                     peer
-                    and peer.member.status in _PRESENT
+                    and peer.member.status in PRESENT
                     and not peer.partitioned
                     and name not in self._in_flight
                 ):
@@ -235,7 +234,7 @@ class Prober:
     def _send_ping(self, probe: Probe, now: float) -> None:
         core = self._core
         peer = core.members.get(probe.name)
-        if peer is None or peer.member.status not in _PRESENT or peer.member.address != probe.address:
+        if peer is None or peer.member.status not in PRESENT or peer.member.address != probe.address:
             self._end(probe)
             return
         probe.tries += 1

@@ -15,7 +15,7 @@ from edge.gossip.trust.false_suspicions import FalseSuspicionTracker
 from edge.gossip.trust.load_checks import CAPACITY_GROWTH_MAX, CHECK_EVERY_S, LoadHistory, median_capacity
 from edge.gossip.trust.redirects_sent import KEPT_S, SHOWN_S, RedirectedViewers
 from edge.gossip.trust.reputation import Fault
-from edge.model import Member, Status, generation_of
+from edge.model import PRESENT, Member, Status, generation_of
 from edge.wire.messages import Announce, AnyMessage, Claim, EventMessage, Loads, Tops
 
 _REPORTS_PER_CHECK = 48  # in larger clusters each check covers a part of the nodes
@@ -32,7 +32,6 @@ _EVENTS_MIN = 256  # limit per node and window, or a quarter of the event log if
 _EVENTS_COUNTED_MAX = 8192  # more than any event log holds
 _WARN_EVERY_S = 60.0
 _FAILED = (Status.SUSPECT, Status.UNREACHABLE)
-_PRESENT = (Status.ALIVE, Status.SUSPECT)
 _NOTED = frozenset((Claim, Announce, EventMessage))  # and loads with peer scores
 
 
@@ -119,7 +118,7 @@ class PeerMonitor:
         if core.reputation.is_idle(now):
             return
         core.reputation.keep_only([peer.member.name for peer in core.members.peers()])
-        present = {member.name: member.address for member in (core.me, *core.others(*_PRESENT))}
+        present = {member.name: member.address for member in (core.me, *core.others(*PRESENT))}
         skipped = core.reputation.quarantines_skipped
         for name, quarantined in core.reputation.update(present, now):
             self._report_quarantine(name, quarantined, now)
@@ -144,7 +143,7 @@ class PeerMonitor:
         peer = members.get(sender)
         if peer is None or peer.member.address != member.address or members.get(member.name) is not None:
             return
-        names = [other.name for other in self._core.others(*_PRESENT) if other.address == member.address]
+        names = [other.name for other in self._core.others(*PRESENT) if other.address == member.address]
         if len(names) >= NAMES_PER_ADDRESS_MAX:
             for name in names:
                 self._core.reputation.add_fault(name, Fault.NAMES, now)
