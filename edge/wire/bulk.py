@@ -14,7 +14,7 @@ from msgspec import Meta, Struct
 
 from edge.model import Name, Version
 from edge.wire.compress import INFLATED_MAX_BYTES
-from edge.wire.errors import DecodeError, Drop
+from edge.wire.errors import decode_with
 from edge.wire.frame import OVERHEAD_BYTES
 from edge.wire.messages import BUCKET_BYTES, BUCKETS, Announce, EventMessage, Loads, Tops, join
 
@@ -46,10 +46,7 @@ def decode_request(payload: bytes) -> BulkRequest:
     Raises:
         DecodeError: the payload is something else.
     """
-    try:
-        return _request_decoder.decode(payload)
-    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
-        raise DecodeError(Drop.DECODE) from None
+    return decode_with(_request_decoder, payload)
 
 
 def decode_records(payload: bytes) -> list[BulkRecord]:
@@ -58,10 +55,7 @@ def decode_records(payload: bytes) -> list[BulkRecord]:
     Raises:
         DecodeError: a record is malformed, out of bounds, or of a kind that no answer holds.
     """
-    try:
-        return _records_decoder.decode(payload)
-    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
-        raise DecodeError(Drop.DECODE) from None
+    return decode_with(_records_decoder, payload)
 
 
 def batch_payloads(encoded: Iterable[bytes]) -> Iterator[bytes]:

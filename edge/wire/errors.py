@@ -2,6 +2,8 @@
 
 from enum import StrEnum
 
+import msgspec
+
 
 class Drop(StrEnum):
     """Why a datagram was dropped. Each value is a label value of `edge_gossip_dropped_total`."""
@@ -28,3 +30,11 @@ class DecodeError(Exception):
     def __init__(self, reason: Drop) -> None:
         super().__init__(reason.value)
         self.reason = reason
+
+
+def decode_with[Value](decoder: msgspec.json.Decoder[Value], payload: bytes) -> Value:
+    """Decode JSON from another node. Whatever is wrong with it raises a `DecodeError`."""
+    try:
+        return decoder.decode(payload)
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
+        raise DecodeError(Drop.DECODE) from None

@@ -33,7 +33,7 @@ from edge.model import (
     Version,
     ViewerHealth,
 )
-from edge.wire.errors import DecodeError, Drop
+from edge.wire.errors import decode_with
 
 BUCKETS = 32
 BUCKET_BYTES = 4
@@ -349,7 +349,4 @@ def decode(payload: bytes) -> list[AnyMessage]:
     Raises:
         DecodeError: the payload is not a list, or a message is unknown, malformed or out of bounds.
     """
-    try:
-        return _decoder.decode(payload)
-    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
-        raise DecodeError(Drop.DECODE) from None
+    return decode_with(_decoder, payload)

@@ -3,7 +3,7 @@
 import msgspec
 
 from edge.model import PurgeRecord
-from edge.wire.errors import DecodeError, Drop
+from edge.wire.errors import decode_with
 from edge.wire.messages import AGE_MAX_MS, PART_BYTES, PurgeMessage, PurgePart, encode
 
 _decoder = msgspec.json.Decoder(PurgeMessage)
@@ -35,7 +35,4 @@ def decode_parts(data: bytes) -> PurgeRecord:
     Raises:
         DecodeError: they are something else.
     """
-    try:
-        return _decoder.decode(data).record
-    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
-        raise DecodeError(Drop.DECODE) from None
+    return decode_with(_decoder, data).record
