@@ -12,6 +12,7 @@ from urllib.parse import quote, urlsplit
 
 import aiohttp
 
+from edge.net.tasks import cancel_and_wait
 from edge.player.abr import Adaptation
 from edge.player.access import Ticket
 from edge.player.cmcd import PlayerState
@@ -414,8 +415,7 @@ class Viewer:
             return await (early or self._requester.send(request))
         finally:
             if early:
-                early.cancel()
-                await asyncio.gather(early, return_exceptions=True)
+                await cancel_and_wait(early)
 
     def _on_segment(self, track: Track, segment: Segment, now: float) -> None:
         assert self.playback

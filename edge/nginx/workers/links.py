@@ -18,6 +18,7 @@ import msgspec
 from edge.cache.settings import PATIENT_S
 from edge.config import Config
 from edge.http.body import PIECE_BYTES, ArrivingBody, Body, BrokenBodyError
+from edge.net.tasks import cancel_and_wait
 from edge.nginx.workers.channel import Call, Channel
 from edge.nginx.workers.messages import GetObject
 from edge.nginx.workers.replies import NoReply, RelayedBody, Reply
@@ -181,9 +182,7 @@ class Links:
 
     async def close(self) -> None:
         """Close all channels."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_and_wait(*self._tasks)
 
     async def _connect(self, worker: int) -> _Link:
         async with self._connecting:

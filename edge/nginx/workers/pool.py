@@ -23,6 +23,7 @@ from edge.net.children import (
     keep_running,
     kill_when_blocked,
 )
+from edge.net.tasks import cancel_and_wait
 from edge.nginx.cache_state import Write
 from edge.nginx.folders import filling_workers
 from edge.nginx.shared_folder import FIELD, SharedFolder, bind_socket
@@ -173,9 +174,7 @@ class WorkerPool:
 
     async def close(self) -> None:
         """End all workers."""
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_and_wait(*self._tasks)
         if self._epoch:
             os.close(self._epoch.fd)
             self._epoch = None
