@@ -349,9 +349,8 @@ class ServiceTable:
     unsigned: frozenset[str] = frozenset()  # names of the services that say `signing = false` explicitly
     unrestricted: frozenset[str] = frozenset()  # and of those whose `allow` or `deny` is explicitly empty
     _by_name: Mapping[str, Service] = field(init=False)
-    _by_prefix: tuple[tuple[str, Service], ...] = field(
-        init=False
-    )  # the longest first, then those with hosts
+    # The longest first, then those with hosts.
+    _by_prefix: tuple[tuple[str, Service], ...] = field(init=False)
 
     def __post_init__(self) -> None:
         def order(pair: tuple[str, Service]) -> tuple[int, bool, bool, str]:

@@ -26,9 +26,8 @@ class Viewer:
     addresses: Addresses
     entry: str  # the URL that the player was given
     site: str = ""  # origin of the player's page; empty: the player is not in a browser
-    headers: Mapping[str, str] = field(
-        default_factory=dict
-    )  # only for the origin of `entry`; names in title case
+    # Only for the origin of `entry`; names in title case.
+    headers: Mapping[str, str] = field(default_factory=dict)
     user_agent: str = "edge-doctor"
     servers: dict[str, str] = field(default_factory=dict)  # the first URL at each origin that has answered
 

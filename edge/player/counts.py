@@ -10,9 +10,8 @@ KINDS = ("route", "playlist", "segment", "steering")  # of requests
 class Counts:
     """Sums of one or more viewers. The methods do nothing; a subclass may keep what they get."""
 
-    counts: defaultdict[str, float] = field(
-        default_factory=lambda: defaultdict(int), init=False
-    )  # requests, bytes …
+    # Requests, bytes …
+    counts: defaultdict[str, float] = field(default_factory=lambda: defaultdict(int), init=False)
     rungs: Counter[str] = field(default_factory=Counter, init=False)  # segments by bitrate
 
     def on_response(self, kind: str, seconds: float) -> None:

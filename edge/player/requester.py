@@ -106,9 +106,8 @@ class Requester:
     cap_kbps: int | None = field(default=None, init=False)  # as the server has announced last
     host: str = field(default="", init=False)  # and port of the last response with a playlist or a segment
     stays: bool = field(default=False, init=False)  # whether all requests follow the redirect of a playlist
-    moved: tuple[str, str] | None = field(
-        default=None, init=False
-    )  # the beginning of URLs, and its replacement
+    # The beginning of URLs, and its replacement.
+    moved: tuple[str, str] | None = field(default=None, init=False)
     has_failed: bool = field(default=False, init=False)  # whether any request for the stream has
     was_refused: bool = field(default=False, init=False)  # whether one of them has got one of `REFUSALS`
 

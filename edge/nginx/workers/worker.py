@@ -282,9 +282,8 @@ class Worker:
         await self._main.catch_up()
         match call:
             case GetObject(request):
-                key = self._local.cache.services.key_of(
-                    request.key.target
-                )  # the message has a copy of the service
+                # The message has a copy of the service.
+                key = self._local.cache.services.key_of(request.key.target)
                 call.request = replace(request, key=key)
                 return await self._server.get_object(call)
             case NewPlaylist():
@@ -298,9 +297,8 @@ class Worker:
                 return self._counter.health.count(selection, time.monotonic())
             case Prewarm(target, options):
                 result = await self._responder.prewarm(target, options)
-                await self._playlists.wait(
-                    target
-                )  # the workers of its segments need to know that they are listed
+                # The workers of its segments need to know that they are listed.
+                await self._playlists.wait(target)
                 return result
             case CheckStream(path):
                 return await self._local.cache.check_stream(path)
