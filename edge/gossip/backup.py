@@ -35,10 +35,8 @@ class Backup:
     """Exchanges durable events and loads with members that are out of reach on the main network.
 
     Args:
-        core: shared state.
         publisher: applies received loads and events.
         partitions: knows the current partition.
-        now: the time.
     """
 
     def __init__(self, core: Core, publisher: Publisher, partitions: PartitionDetector, now: float) -> None:

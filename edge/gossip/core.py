@@ -33,7 +33,10 @@ _DRAWS_MAX = 20  # for each wanted member
 
 @dataclass(slots=True)
 class Core:
-    """The shared state of one node. Only the thread that calls `GossipNode` uses it, so there are no locks."""
+    """The shared state of one node. Only the thread that calls `GossipNode` uses it, so there are no locks.
+
+    The parts get it as `core` when they are built. Those that set a first timer also get the time, as `now`.
+    """
 
     name: str
     config: GossipConfig

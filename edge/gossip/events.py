@@ -31,10 +31,8 @@ class Events:
     """Creates, receives and acknowledges the durable events of one node.
 
     Args:
-        core: shared state.
         log: stores the events.
         on_new: called with each new event, whether it was created here, and the time.
-        now: the time.
     """
 
     def __init__(

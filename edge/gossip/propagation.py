@@ -15,12 +15,7 @@ _CLOCK_ERROR_MAX_S = 0.5  # of the measured offset; more negative ages mean that
 
 
 class PropagationLatency:
-    """Fills the histograms `regular_age` and `urgent_age`.
-
-    Args:
-        core: shared state.
-        now: the time.
-    """
+    """Fills the histograms `regular_age` and `urgent_age`."""
 
     def __init__(self, core: Core, now: float) -> None:
         self._core = core

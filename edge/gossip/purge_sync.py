@@ -57,9 +57,7 @@ class PurgeSync:
     """Receives and answers all messages about purges.
 
     Args:
-        core: shared state.
         purges: of this node.
-        now: the time.
     """
 
     def __init__(self, core: Core, purges: Purges, now: float) -> None:

@@ -39,10 +39,8 @@ class Purges:
     """The purges of one node. It receives none before `start`.
 
     Args:
-        core: shared state.
         on_created: called after purges were ordered at this node.
         on_applied: called when `applied` is to be published.
-        now: the time.
     """
 
     def __init__(self, core: Core, on_created: Action, on_applied: Action, now: float) -> None:

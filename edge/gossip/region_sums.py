@@ -20,9 +20,7 @@ class RegionSums:
     """The latest sums of each region.
 
     Args:
-        core: shared state.
         versions: of this node's reports.
-        now: the time.
     """
 
     def __init__(self, core: Core, versions: VersionClock, now: float) -> None:

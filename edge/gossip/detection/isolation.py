@@ -24,9 +24,7 @@ class RegionIsolation:
     """Watches whether this node hears from other regions.
 
     Args:
-        core: shared state.
         on_change: called with the time when `is_cut_off` has changed.
-        now: the time.
     """
 
     def __init__(self, core: Core, on_change: Callable[[float], None], now: float) -> None:

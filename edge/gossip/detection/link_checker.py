@@ -19,9 +19,7 @@ class LinkChecker:
     """Pings one random live member at a time and adds the results to the probe success rate.
 
     Args:
-        core: shared state.
         seqs: sequence numbers, shared with the probes.
-        now: the time.
     """
 
     def __init__(self, core: Core, seqs: Iterator[int], now: float) -> None:

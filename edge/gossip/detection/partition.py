@@ -35,10 +35,8 @@ class PartitionDetector:
     """Watches the member table of one node for partitions.
 
     Args:
-        core: shared state.
         on_return: called when a lost member is alive again.
         probe_now: probes an address before its turn.
-        now: the time.
     """
 
     def __init__(

@@ -25,11 +25,9 @@ class PartitionReconnector:
     """Pings the members that were lost in a partition, until they answer.
 
     Args:
-        core: shared state.
         membership: sends pings with the suspicion to refute.
         sync: exchanges member tables.
         partitions: knows which members are lost.
-        now: the time.
     """
 
     def __init__(

@@ -1,6 +1,7 @@
 """Suspicion timeout: how long a member stays suspect before it is declared unreachable (Lifeguard §IV.B)."""
 
 import math
+from dataclasses import dataclass
 
 from edge.gossip.timers import Timer
 
@@ -38,17 +39,19 @@ def extra_pings(answered: float) -> int:
     return min(_EXTRA_PINGS_MAX, math.ceil(math.log(_ALL_MISSED) / math.log(loss)) - _REGULAR_PINGS)
 
 
+@dataclass(eq=False, repr=False)
 class Suspicion:
     """The suspicion of one incarnation of a member: its accusers and its deadline."""
 
-    def __init__(self, incarnation: int, now: float, min_s: float, max_s: float, expected: int) -> None:
-        self.incarnation = incarnation
-        self.started = now
+    incarnation: int
+    started: float
+    min_s: float
+    max_s: float
+    expected: int
+
+    def __post_init__(self) -> None:
         self.accusers: dict[str, None] = {}  # in order of arrival
         self.extra_pings_sent = 0  # extra pings sent after the deadline
-        self._min_s = min_s
-        self._max_s = max_s
-        self._expected = expected
         self._timers: tuple[Timer, ...] = ()
 
     def set_timers(self, *timers: Timer) -> None:
@@ -66,9 +69,9 @@ class Suspicion:
 
     def accepts(self, accuser: str) -> bool:
         """Whether `confirm` would add this accuser."""
-        return accuser not in self.accusers and len(self.accusers) <= self._expected
+        return accuser not in self.accusers and len(self.accusers) <= self.expected
 
     @property
     def deadline(self) -> float:
         """The time at which the member is declared unreachable."""
-        return self.started + timeout_s(self._min_s, self._max_s, len(self.accusers) - 1, self._expected)
+        return self.started + timeout_s(self.min_s, self.max_s, len(self.accusers) - 1, self.expected)

@@ -36,12 +36,7 @@ _NOTED = frozenset((Claim, Announce, EventMessage))  # and loads with peer score
 
 
 class PeerMonitor:
-    """Finds peers that misbehave, reports them to the reputation, and filters their messages.
-
-    Args:
-        core: shared state.
-        now: the time.
-    """
+    """Finds peers that misbehave, reports them to the reputation, and filters their messages."""
 
     def __init__(self, core: Core, now: float) -> None:
         self._core = core
