@@ -15,7 +15,7 @@ import msgspec
 import orjson
 from aiohttp import web
 
-from edge.admin.auth import BODY, Authorizer, preflight, rule_of
+from edge.admin.auth import BODY, AdminAuthorizer, preflight, rule_of
 from edge.admin.event_stream import EVENTS_MAX, EventHistory, EventStream
 from edge.admin.events import Accept, create_event_response
 from edge.admin.keys import KeysApi
@@ -108,7 +108,9 @@ class AdminApi:
         page_origins: origins of other nodes' live pages, which may read this port (CORS).
     """
 
-    def __init__(self, sources: AdminSources, authorizer: Authorizer, page_origins: tuple[str, ...]) -> None:
+    def __init__(
+        self, sources: AdminSources, authorizer: AdminAuthorizer, page_origins: tuple[str, ...]
+    ) -> None:
         self._sources = sources
         self._authorizer = authorizer
         self._page_origins = frozenset(page_origins)

@@ -50,7 +50,7 @@ class AdminCounters:
     refused: dict[str, int]  # by reason
 
 
-class Authorizer:
+class AdminAuthorizer:
     """Decides which requests to the admin port are allowed.
 
     Args:

@@ -7,7 +7,7 @@ from typing import Any
 import orjson
 from aiohttp import web
 
-from edge.admin.auth import Authorizer
+from edge.admin.auth import AdminAuthorizer
 from edge.admin.routes import PURGE_METHOD
 from edge.gossip.events import EventRejectedError
 from edge.model import ConfigError
@@ -49,7 +49,7 @@ class PurgeMethod:
     """
 
     events: DurableEvents  # the node's durable events
-    authorizer: Authorizer  # of the admin port
+    authorizer: AdminAuthorizer  # of the admin port
 
     async def handle(self, request: web.BaseRequest, path: str) -> web.Response:
         """Purge a path inside the cluster on every node; `Fastly-Soft-Purge: 1` only marks it as stale."""

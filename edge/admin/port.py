@@ -8,7 +8,7 @@ from functools import partial
 from aiohttp import web
 from aiohttp.http_exceptions import HttpProcessingError
 
-from edge.admin.auth import Authorizer
+from edge.admin.auth import AdminAuthorizer
 from edge.config import AdminConfig
 from edge.http_client import ClientTls
 from edge.net.connections import IDLE_S, LINGER_S, ConnectionLimiter, Limits, OnRefused
@@ -49,7 +49,7 @@ class AdminPort:
     """
 
     def __init__(self, config: AdminConfig) -> None:
-        self.authorizer = Authorizer(config)
+        self.authorizer = AdminAuthorizer(config)
         on_refused = self.authorizer.count_refused_connection
         self.connections = ConnectionLimiter(
             "admin", Limits(config.connections_max), lambda: self.authorizer.tls.server, on_refused

@@ -5,14 +5,14 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from edge.cache.purge import Purge
-from edge.cache.tiers import Tier
+from edge.cache.tiers import TierSize
 
 
 @dataclass(frozen=True, slots=True)
 class Figures:
     """What a backend stores and counts. The names are those of metrics, without `edge_` and `_total`."""
 
-    tiers: list[Tier]
+    tiers: list[TierSize]
     totals: dict[str, float] = field(default_factory=dict)  # since the start
     reasons: dict[str, dict[str, int]] = field(default_factory=dict)  # totals by reason
     gauges: dict[str, float] = field(default_factory=dict)  # current values
@@ -20,7 +20,7 @@ class Figures:
     in_flight_max_bytes: int = 0
 
 
-class Purges(Protocol):
+class PurgeBackend(Protocol):
     """The part that carries out purges."""
 
     @property
@@ -37,7 +37,7 @@ class Purges(Protocol):
         """Call `callback` once all purges so far are complete and survive a restart."""
 
 
-class Backend(Purges, Protocol):
+class Backend(PurgeBackend, Protocol):
     """All caches of a node: `EdgeCache`, or a `FrontCache`."""
 
     @property

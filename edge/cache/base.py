@@ -12,7 +12,7 @@ from edge.cache.fill import FillResult
 from edge.cache.live import LiveStreams
 from edge.cache.purge import Purge
 from edge.cache.purge_log import PurgeLog
-from edge.cache.tracks import Link
+from edge.cache.tracks import TrackLink
 from edge.cache.upstream.fetch import Fetch
 from edge.cache.upstream.origin import Origins
 from edge.cache.upstream.remedies import Remedies
@@ -102,7 +102,7 @@ class NodeCache(ABC):
 
     @abstractmethod
     def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0) -> int:
-        """See `Purges.purge`."""
+        """See `PurgeBackend.purge`."""
 
     @abstractmethod
     def figures(self) -> Figures:
@@ -116,7 +116,7 @@ class NodeCache(ABC):
         """See `Streams.live`."""
         return self.streams.live()
 
-    def add_links(self, links: Mapping[str, Link]) -> None:
+    def add_links(self, links: Mapping[str, TrackLink]) -> None:
         """`Tracks.merge`, in all processes."""
         self.streams.tracks.merge(links)
 

@@ -10,7 +10,7 @@ import asyncio
 from functools import partial
 
 from edge.cache.counters import CacheCounters
-from edge.cache.shared_limit import Claim, SharedLimit
+from edge.cache.shared_limit import FillClaim, SharedLimit
 from edge.cache.tiers import TieredStore
 from edge.http.body import LARGE_BYTES, ArrivingBody
 from edge.http.keys import is_slice, path_of
@@ -22,14 +22,14 @@ class _Share:
 
     def __init__(self) -> None:
         self.limit = SharedLimit(0)
-        self._growing: dict[ArrivingBody, Claim] = {}  # those without a Content-Length, the oldest first
+        self._growing: dict[ArrivingBody, FillClaim] = {}  # those without a Content-Length, the oldest first
 
     @property
     def size_bytes(self) -> int:
         self._recount()
         return self.limit.used
 
-    def has_space(self, body: ArrivingBody, claim: Claim) -> bool:
+    def has_space(self, body: ArrivingBody, claim: FillClaim) -> bool:
         self._recount()
         return self.limit.has_space(claim, len(body))
 
@@ -51,7 +51,7 @@ class _Share:
             if is_full or (other.service, other.priority) == (claim.service, claim.priority)
         )
 
-    def count(self, body: ArrivingBody, claim: Claim) -> None:
+    def count(self, body: ArrivingBody, claim: FillClaim) -> None:
         self.limit.count(body, claim, body.memory_bytes)
         if body.size is None:
             self._growing[body] = claim
@@ -101,11 +101,11 @@ class BodiesInFlight:
         for share, part in ((self._segments, 2), (self._large, 4), (self._slices, 4)):
             share.limit.resize(bytes_max // part)
 
-    def has_space(self, key: str, body: ArrivingBody, claim: Claim) -> bool:
+    def has_space(self, key: str, body: ArrivingBody, claim: FillClaim) -> bool:
         """Whether `add` would not wait."""
         return self._share_of(key, body).has_space(body, claim)
 
-    async def add(self, key: str, body: ArrivingBody, claim: Claim) -> None:
+    async def add(self, key: str, body: ArrivingBody, claim: FillClaim) -> None:
         """Wait until there is memory for a body that arrives, and count it until `end`.
 
         Meanwhile, the origin is not read from. If this is cancelled, the body is, too.
@@ -134,7 +134,7 @@ class BodiesInFlight:
             return body
         body = ArrivingBody.of(content)
         service = self._services.table.of_path(path_of(key)) or DEFAULT_SERVICE
-        body.on_readers = partial(self._update, key, self._share_of(key, body), Claim(service.name))
+        body.on_readers = partial(self._update, key, self._share_of(key, body), FillClaim(service.name))
         return body
 
     def _on_removed(self, key: str) -> None:
@@ -147,7 +147,7 @@ class BodiesInFlight:
             return self._slices
         return self._large if len(body) > LARGE_BYTES else self._segments
 
-    def _update(self, key: str, share: _Share, claim: Claim, body: ArrivingBody) -> None:
+    def _update(self, key: str, share: _Share, claim: FillClaim, body: ArrivingBody) -> None:
         """Count a body if it takes memory besides the stored responses."""
         stored = self._memory.peek(key)
         if body.is_read and stored and body.has_content(stored.body):

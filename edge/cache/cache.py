@@ -299,7 +299,7 @@ class EdgeCache(NodeCache):
         )
 
     def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0) -> int:
-        """See `Purges.purge`. It takes effect immediately, also for fills in flight and for recent failures.
+        """See `PurgeBackend.purge`. It takes effect immediately, also for fills in flight and for recent failures.
 
         After a crash, the latest purges are repeated. Those that were applied to this disk already are skipped, so that
         newer responses stay.

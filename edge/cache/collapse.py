@@ -21,7 +21,7 @@ from edge.cache.counters import CacheCounters
 from edge.cache.fill import Fill, Filler, FillResult, Outcome, State
 from edge.cache.live import LiveStreams
 from edge.cache.purge import Purge, matching_keys
-from edge.cache.shared_limit import Claim, Priority, SharedLimit
+from edge.cache.shared_limit import FillClaim, Priority, SharedLimit
 from edge.cache.tiers import TieredStore
 from edge.cache.upstream.fetch import Failure, Fetch
 from edge.cache.upstream.origin import Origins
@@ -146,7 +146,7 @@ class Fills:
         recent = self._failures.get(key.text)
         if recent and recent.answers(fetch, self._clock()):
             return recent.failure
-        claim = Claim(key.service.name, priority)
+        claim = FillClaim(key.service.name, priority)
         limits = (self._limit, self._reloads) if key.is_blocking_reload else (self._limit,)
         if self._is_closed or not all(limit.has_space(claim) for limit in limits):
             failure = Failure.CLOSING if self._is_closed else Failure.TOO_MANY_FILLS
@@ -166,7 +166,7 @@ class Fills:
 
     def may_prefetch(self, fetch: Fetch) -> bool:
         """Whether the service of a request has room for a fill that nobody waits for."""
-        return self._limit.has_space(Claim(fetch.key.service.name, Priority.PREFETCH))
+        return self._limit.has_space(FillClaim(fetch.key.service.name, Priority.PREFETCH))
 
     def learn(self, key: CacheKey, playlist: StoredResponse) -> None:
         """Take over a playlist that another process has filled."""

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from edge.cache.bodies_in_flight import BodiesInFlight
 from edge.cache.counters import CacheCounters
 from edge.cache.large_objects import LargeObjects
-from edge.cache.shared_limit import Claim, Priority, SharedLimit
+from edge.cache.shared_limit import FillClaim, Priority, SharedLimit
 from edge.cache.storing import NewResponse, ResponseBuilder, conditions
 from edge.cache.tiers import TieredStore
 from edge.cache.upstream.fetch import MISSING, Failure, Fetch, UpstreamError, UpstreamResponse
@@ -68,7 +68,7 @@ class Fill:
 
     fetch: Fetch  # of the request that caused it
     stale: StoredResponse | None  # its validators make the request conditional
-    claim: Claim  # with the highest priority of the requests that have joined
+    claim: FillClaim  # with the highest priority of the requests that have joined
     is_shared: bool  # False: only one request waits for it
     started_at: float = field(default_factory=lambda: asyncio.get_running_loop().time())
     state: State = State.REQUESTING

@@ -12,7 +12,7 @@ from typing import Any
 from edge.cache.base import NodeCache
 from edge.cache.counters import CacheCounters
 from edge.cache.live import LiveReport
-from edge.cache.tracks import Link
+from edge.cache.tracks import TrackLink
 from edge.decide.origins.choice import Health, OriginPool, OriginState
 from edge.decide.origins.link import LinkReport, LinkVerdict
 from edge.decide.origins.moves import OriginChoice
@@ -36,7 +36,7 @@ class CacheReport:
     live: LiveReport
     names: dict[str, str]  # of streams, by path of a playlist
     decided: Counter[str]  # moves, by reason
-    tracks: dict[str, Link]
+    tracks: dict[str, TrackLink]
     unknown: list[str]  # see `Tracks.add_unknown`
 
     @property

@@ -24,7 +24,7 @@ _LIVE_ONLY_PART = 16  # the last sixteenth is for live fills, however many servi
 
 
 @dataclass(slots=True, eq=False)
-class Claim:
+class FillClaim:
     """The service and priority under which a fill uses a limit."""
 
     service: str  # name
@@ -42,7 +42,7 @@ class Claim:
 @dataclass(slots=True, eq=False)
 class _Waiter:
     holder: Hashable
-    claim: Claim
+    claim: FillClaim
     amount: int
     granted: asyncio.Future[None] = field(default_factory=asyncio.Future)
 
@@ -70,7 +70,7 @@ class SharedLimit:
         self.size = size
         self._grant()
 
-    def fits(self, claim: Claim, amount: int) -> bool:
+    def fits(self, claim: FillClaim, amount: int) -> bool:
         """Whether an amount leaves enough free for others."""
         if not self.used:
             return self.size > 0
@@ -81,11 +81,11 @@ class SharedLimit:
             needed = 0
         return self.size - self.used - amount >= needed
 
-    def has_space(self, claim: Claim, amount: int = 1) -> bool:
+    def has_space(self, claim: FillClaim, amount: int = 1) -> bool:
         """Whether `take` would not wait."""
         return not self._is_queued(claim.service, up_to=claim.priority) and self.fits(claim, amount)
 
-    async def take(self, holder: Hashable, claim: Claim, amount: int = 1) -> None:
+    async def take(self, holder: Hashable, claim: FillClaim, amount: int = 1) -> None:
         """Wait for an amount, and count it until `release`. The caller limits the time and the number of waits."""
         if self.has_space(claim, amount):
             self.count(holder, claim, amount)
@@ -109,7 +109,7 @@ class SharedLimit:
         finally:
             claim.on_raised.remove(enqueue)
 
-    def count(self, holder: Hashable, claim: Claim, amount: int = 1) -> None:
+    def count(self, holder: Hashable, claim: FillClaim, amount: int = 1) -> None:
         """Count an amount whether or not it fits, in place of the one that the holder had."""
         self._forget(holder)
         self._held[holder] = claim.service, amount

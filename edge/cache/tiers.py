@@ -26,7 +26,7 @@ Clock = Callable[[], float]
 _LONG_AGO_S = 10 * 365 * 86_400.0
 
 
-class Tier(NamedTuple):
+class TierSize(NamedTuple):
     """The size of one tier."""
 
     name: str
@@ -36,7 +36,7 @@ class Tier(NamedTuple):
     evictions: int
 
     @classmethod
-    def of(cls, name: str, store: IndexedStore[Any]) -> Tier:
+    def of(cls, name: str, store: IndexedStore[Any]) -> TierSize:
         """That of a store."""
         return cls(name, store.size_bytes, store.bytes_max, len(store), store.evictions)
 
@@ -87,10 +87,10 @@ class TieredStore:
         return self.memory.disk
 
     @property
-    def tiers(self) -> list[Tier]:
+    def tiers(self) -> list[TierSize]:
         """The sizes of memory and disk."""
-        memory = Tier.of("memory", self.memory)
-        return [memory, Tier.of("disk", self.disk.index)] if self.disk else [memory]
+        memory = TierSize.of("memory", self.memory)
+        return [memory, TierSize.of("disk", self.disk.index)] if self.disk else [memory]
 
     async def start(self) -> None:
         """Open the disk, if one is configured.

@@ -36,7 +36,7 @@ _CACHED_S = 2.0  # the name of a stream may change
 _SEGMENT_S = 2.0  # if a playlist does not say
 
 
-class Link(NamedTuple):
+class TrackLink(NamedTuple):
     """What leads to some media or to a playlist."""
 
     playlist: Annotated[str, Meta(max_length=PATH_MAX_BYTES)]  # its path; that of the first one is its own
@@ -44,8 +44,8 @@ class Link(NamedTuple):
     segment_s: float = 0.0  # of live media
 
 
-_UNLISTED = Link("")  # of a media playlist
-_AMBIGUOUS = Link("*")  # of a folder with the media of several streams
+_UNLISTED = TrackLink("")  # of a media playlist
+_AMBIGUOUS = TrackLink("*")  # of a folder with the media of several streams
 
 
 class Tracks:
@@ -53,8 +53,8 @@ class Tracks:
 
     def __init__(self, name_of: Callable[[str], str] = str) -> None:
         self._name_of = name_of
-        self.links = BoundedDict[str, Link](LINKS_MAX)
-        self._changes = BoundedDict[str, Link](LINKS_MAX)
+        self.links = BoundedDict[str, TrackLink](LINKS_MAX)
+        self._changes = BoundedDict[str, TrackLink](LINKS_MAX)
         self._unknown = BoundedDict[str, str](UNKNOWN_MAX)  # a path for each pattern
         self._found: dict[str, StreamObject] = {}  # by target
         self._found_until = -math.inf
@@ -73,7 +73,7 @@ class Tracks:
         for key, link in self.merge(links).items():
             self._changes.put(key, link)
 
-    def merge(self, links: Mapping[str, Link]) -> dict[str, Link]:
+    def merge(self, links: Mapping[str, TrackLink]) -> dict[str, TrackLink]:
         """Add links, also those of other processes and nodes. Return the new ones."""
         new = {}
         for key, link in links.items():
@@ -99,13 +99,13 @@ class Tracks:
         """The stream of an object; empty if it is not known."""
         return self.find(target, now).track.stream
 
-    def links_to(self, paths: Iterable[str]) -> dict[str, Link]:
+    def links_to(self, paths: Iterable[str]) -> dict[str, TrackLink]:
         """What another node needs to find some objects."""
         keys = [key for path in paths if (key := self._key_of(path)) is not None]
         keys += [self.links[key].playlist for key in keys]
         return {key: self.links[key] for key in keys if key in self.links}
 
-    def latest_links(self) -> dict[str, Link]:
+    def latest_links(self) -> dict[str, TrackLink]:
         """Those that were used last, for a node that starts."""
         return dict(islice(reversed(self.links.items()), _LATEST_MAX))
 
@@ -121,7 +121,7 @@ class Tracks:
         self._unknown.clear()
         return paths
 
-    def take_changes(self) -> dict[str, Link]:
+    def take_changes(self) -> dict[str, TrackLink]:
         """What `learn` has added since the last call."""
         changes = dict(self._changes)
         self._changes.clear()
@@ -163,11 +163,11 @@ class Tracks:
     def _stream_of(self, playlist: str) -> str:
         return self._name_of(self.links.get(playlist, _UNLISTED).playlist or playlist)
 
-    def _media_links(self, path: str, playlist: MediaPlaylist) -> dict[str, Link]:
+    def _media_links(self, path: str, playlist: MediaPlaylist) -> dict[str, TrackLink]:
         links = {path: _UNLISTED}
         if playlist.is_trick_play or not playlist.segments:  # it may list the segments of a variant
             return links
-        link = Link(path, segment_s=0.0 if playlist.ended else playlist.target_duration_s or _SEGMENT_S)
+        link = TrackLink(path, segment_s=0.0 if playlist.ended else playlist.target_duration_s or _SEGMENT_S)
         last = [linked_target(path, segment.uri) for segment in playlist.segments[-2:]]
         links[path + _RELOADS] = link
         pattern, *others = {split_number(target)[0] for target in last}
@@ -181,19 +181,19 @@ class Tracks:
         return links
 
 
-def _multivariant_links(path: str, playlist: MultivariantPlaylist) -> dict[str, Link]:
+def _multivariant_links(path: str, playlist: MultivariantPlaylist) -> dict[str, TrackLink]:
     # Audio can be both a variant and an alternative. Players then take it besides a variant, so the alternative counts.
     renditions = sorted(playlist.streams[:_RENDITIONS_MAX], key=lambda rendition: rendition.tag != VARIANT)
-    return {path: Link(path)} | {
-        path_of(linked_target(path, rendition.uri)): Link(path, rendition.tag == VARIANT)
+    return {path: TrackLink(path)} | {
+        path_of(linked_target(path, rendition.uri)): TrackLink(path, rendition.tag == VARIANT)
         for rendition in renditions
         if rendition.uri
     }
 
 
-def _mpd_links(path: str, mpd: Mpd) -> dict[str, Link]:
+def _mpd_links(path: str, mpd: Mpd) -> dict[str, TrackLink]:
     segment_s = math.ceil(mpd.declared_s or mpd.longest_s or _SEGMENT_S) if mpd.live else 0.0
     variants = {path_of(linked_target(path, uri)) for uri in mpd.variants}
-    return {path: Link(path, segment_s=segment_s)} | {
-        name: Link(path, name in variants, segment_s) for name in media_names(path, mpd)
+    return {path: TrackLink(path, segment_s=segment_s)} | {
+        name: TrackLink(path, name in variants, segment_s) for name in media_names(path, mpd)
     }

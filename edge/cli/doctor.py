@@ -14,7 +14,7 @@ from edge.cli.client import TIMEOUT_S, node_options, open_session, viewer_tls_co
 from edge.cli.examples import examples
 from edge.cli.output import print_json
 from edge.doctor.examine import Admin, Options, examine
-from edge.doctor.report import Report
+from edge.doctor.report import Diagnosis
 from edge.doctor.urls import origin_of, resolve, shown
 from edge.model import ConfigError
 
@@ -59,7 +59,7 @@ def doctor(url: str, site: str, headers: tuple[str, ...], admin: str, output: st
     )
     is_given = click.get_current_context().get_parameter_source("admin") is not ParameterSource.DEFAULT
 
-    async def run() -> Report:
+    async def run() -> Diagnosis:
         async with open_session(aiohttp.ClientTimeout(total=TIMEOUT_S)) as http:
             return await examine(options, Admin(http=http, url=admin, is_given=is_given))
 
@@ -99,7 +99,7 @@ def _header(text: str) -> tuple[str, str]:
     return found[1].title(), found[2]
 
 
-def _print(report: Report) -> None:
+def _print(report: Diagnosis) -> None:
     """Print the findings. Lines are wrapped only in a terminal, so that grep finds whole sentences."""
     columns = min(max(shutil.get_terminal_size().columns, _WIDTH_MIN), _WIDTH_MAX)
     width = columns - len(_INDENT) if sys.stdout.isatty() else sys.maxsize

@@ -5,7 +5,7 @@ import os
 import pathlib
 from typing import NamedTuple
 
-from edge.admin.auth import Authorizer
+from edge.admin.auth import AdminAuthorizer
 from edge.config import Config
 from edge.decide.viewers.sites import Sites
 from edge.dns.records import read_records
@@ -39,7 +39,7 @@ def check_files(config: Config) -> Checked:
         ConfigError: one of them cannot be used.
     """
     Proxies(config.routing)
-    Authorizer(config.admin)
+    AdminAuthorizer(config.admin)
     tls = PublicTls(config.public, ClientTls())
     read_ring(config)
     _check_identity(config)

@@ -18,7 +18,7 @@ from edge.cli.examples import examples
 from edge.cli.keyboard import read_keys
 from edge.cli.output import make_console, print_json
 from edge.cli.service import run_service, until_stopped
-from edge.cli.top_data import SORTS, HitRatio, ServiceRates, Snapshot, build_snapshot, sort_rows
+from edge.cli.top_data import SORTS, HitRatio, ServiceRates, TopSnapshot, build_snapshot, sort_rows
 from edge.cli.top_screen import Outage, TerminalSize, render
 from edge.model import ConfigError
 
@@ -42,7 +42,7 @@ class NodeMonitor:
         self._hit_ratio = HitRatio(_HIT_SAMPLES)
         self._services = ServiceRates(_HIT_SAMPLES)
         self._last_answer = time.time()
-        self.snapshot: Snapshot | None = None
+        self.snapshot: TopSnapshot | None = None
         self.outage: Outage | None = None
 
     async def refresh(self) -> None:

@@ -67,7 +67,7 @@ class ServiceRow:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Snapshot:
+class TopSnapshot:
     """The cluster at one moment."""
 
     head: ClusterSummary
@@ -78,7 +78,7 @@ class Snapshot:
     services: tuple[ServiceRow, ...] = ()  # most requests first
 
 
-def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: float | None) -> Snapshot:
+def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: float | None) -> TopSnapshot:
     """Build a snapshot from a node's responses to /v1/view and /v1/monsoon."""
     cut = view["partition"]
     totals = view["totals"]
@@ -105,7 +105,7 @@ def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: flo
         shortages=tuple(monsoon["shortages"]),
         cut=cut,
     )
-    return Snapshot(
+    return TopSnapshot(
         head=head,
         rows=rows,
         hot=tuple(view["hot"]),

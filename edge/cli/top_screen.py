@@ -10,7 +10,7 @@ from rich.text import Text
 from edge.cli.numbers import format_count
 from edge.cli.output import STYLES, plain_table
 from edge.cli.shortages import shortage_line
-from edge.cli.top_data import EVENTS_MAX, ClusterSummary, NodeRow, ServiceRow, Snapshot, sort_rows
+from edge.cli.top_data import EVENTS_MAX, ClusterSummary, NodeRow, ServiceRow, TopSnapshot, sort_rows
 from edge.cli.top_streams import stream_lines
 from edge.cli.top_summary import NAME_WIDTH, summary_lines
 from edge.net.text import printable
@@ -69,7 +69,9 @@ class Outage:
     reason: str
 
 
-def render(snapshot: Snapshot, sort: str, size: TerminalSize, outage: Outage | None = None) -> RenderableType:
+def render(
+    snapshot: TopSnapshot, sort: str, size: TerminalSize, outage: Outage | None = None
+) -> RenderableType:
     """Header, nodes sorted by `sort` and recent events; fits the terminal if it has at least 24 lines."""
     head = _header(snapshot, outage, sort, size.width, text_lines=2)
     if size.height is not None and len(head) + _BODY_LEAST > size.height:
@@ -86,7 +88,7 @@ def render(snapshot: Snapshot, sort: str, size: TerminalSize, outage: Outage | N
     return Group(*lines)
 
 
-def _stream_lines(snapshot: Snapshot, size: TerminalSize, head: int) -> list[Text]:
+def _stream_lines(snapshot: TopSnapshot, size: TerminalSize, head: int) -> list[Text]:
     """Streams get up to a sixth of the screen, as far as the answers leave room."""
     free = None if size.height is None else min(size.height // 6, size.height - head - _BODY_LEAST)
     return [*map(_line, stream_lines(snapshot.viewers["by_stream"], size.width, free))]
@@ -105,7 +107,9 @@ def _line_counts(height: int | None, head: int, rows: int, events: int) -> tuple
     return rows, free - rows - 1
 
 
-def _header(snapshot: Snapshot, outage: Outage | None, sort: str, width: int, text_lines: int) -> list[Text]:
+def _header(
+    snapshot: TopSnapshot, outage: Outage | None, sort: str, width: int, text_lines: int
+) -> list[Text]:
     head = snapshot.head
     summary = map(_line, summary_lines(snapshot.viewers, width, text_lines))
     lines = [_title_line(head, sort, width), _traffic_line(head), *summary, _members_line(snapshot)]
@@ -130,7 +134,7 @@ def _title_line(head: ClusterSummary, sort: str, width: int) -> Text:
     return _line(left.append(right.rjust(max(len(right) + 2, min(width, _TITLE_MAX) - len(left))), "dim"))
 
 
-def _members_line(snapshot: Snapshot) -> Text:
+def _members_line(snapshot: TopSnapshot) -> Text:
     head = snapshot.head
     count = sum(head.statuses.values())
     line = Text.assemble((str(count), "bold"), " node: " if count == 1 else " nodes: ")

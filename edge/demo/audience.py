@@ -11,7 +11,7 @@ import orjson
 
 from edge.demo.cluster import fetch
 from edge.demo.providers import ProviderPaths, subscribe
-from edge.demo.viewers import Viewer, ViewerContext, ViewerCounts, ViewerSettings
+from edge.demo.viewers import DemoViewer, ViewerContext, ViewerSettings, ViewerTotals
 from edge.http_client import create_client
 from edge.model import Address, ConfigError
 
@@ -53,7 +53,7 @@ class Audience:
         zone = self._zones[number]
         if settings.faults_url:
             subscribe(zone, self._zones[:number].count(zone))
-        await Viewer(zone, self.context, random.Random(f"{settings.seed}:{number}")).run()
+        await DemoViewer(zone, self.context, random.Random(f"{settings.seed}:{number}")).run()
 
 
 def assign_zones(shares: Mapping[str, float], viewers: int) -> list[str]:
@@ -78,9 +78,9 @@ def assign_zones(shares: Mapping[str, float], viewers: int) -> list[str]:
 
 async def run_viewers(
     settings: ViewerSettings, stop: asyncio.Event, out: Callable[[str], None]
-) -> ViewerCounts:
+) -> ViewerTotals:
     """Run the audience until `stop`; prints counters as JSON every `REPORT_EVERY_S`."""
-    counts = ViewerCounts()
+    counts = ViewerTotals()
     connector = aiohttp.TCPConnector(limit=_CONNECTIONS)
     paths = ProviderPaths(settings.nodes)
     middlewares = (paths.send, _connect_to(settings.connect_to))
@@ -131,7 +131,7 @@ async def _follow_match(url: str, session: aiohttp.ClientSession) -> AsyncIterat
         await asyncio.sleep(_STEP_S)
 
 
-async def _report(counts: ViewerCounts, out: Callable[[str], None]) -> None:
+async def _report(counts: ViewerTotals, out: Callable[[str], None]) -> None:
     while True:
         await asyncio.sleep(REPORT_EVERY_S)
         out(orjson.dumps(counts).decode())

@@ -16,7 +16,7 @@ from edge.demo.cluster import DemoNode
 from edge.demo.faults import PACKET_LOSS, Faults
 from edge.demo.fill_relay import FillRelay
 from edge.demo.ports import HOST
-from edge.demo.relay import Relay
+from edge.demo.relay import GossipRelay
 from edge.model import Address, ConfigError
 from edge.net.sockets import bind
 
@@ -50,7 +50,7 @@ class FaultController:
         self, nodes: Sequence[DemoNode], on_change: Callable[[Faults], None], rng: random.Random
     ) -> None:
         self.faults = Faults()
-        self.relay = Relay(nodes, lambda: self.faults, rng)
+        self.relay = GossipRelay(nodes, lambda: self.faults, rng)
         self.fill_relay = FillRelay([node.city for node in nodes], lambda: self.faults)
         self._on_change = on_change
 

@@ -23,7 +23,7 @@ _SENDER = re.compile(rb"\r\n(?:Via: 1\.1|Edge-Peer:) (\w+)[\r;]")
 
 
 @dataclass(slots=True)
-class FillCounts:
+class ConnectionCounts:
     """Connections by what happened to them."""
 
     passed: int = 0
@@ -41,7 +41,7 @@ class FillRelay:
     """
 
     def __init__(self, cities: Sequence[City], faults: Callable[[], Faults]) -> None:
-        self.counts = FillCounts()
+        self.counts = ConnectionCounts()
         self._cities = {city.name.encode(): city for city in cities}
         self._faults = faults
         self._servers: list[asyncio.Server] = []

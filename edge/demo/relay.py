@@ -45,7 +45,7 @@ class _NodeProxy:
     reopen_timer: asyncio.TimerHandle | None = field(default=None, repr=False)
 
 
-class Relay:
+class GossipRelay:
     """Relays gossip between the demo's nodes.
 
     Args:

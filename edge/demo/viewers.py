@@ -53,7 +53,7 @@ class ViewerSettings:
 
 
 @dataclass(slots=True)
-class ViewerCounts:
+class ViewerTotals:
     """Totals over all viewers."""
 
     watching: int = 0
@@ -76,10 +76,10 @@ class ViewerContext:
 
     settings: ViewerSettings
     session: aiohttp.ClientSession
-    counts: ViewerCounts
+    counts: ViewerTotals
 
 
-class Viewer:
+class DemoViewer:
     """One viewer in a zone, with random numbers of their own."""
 
     def __init__(self, zone: str, context: ViewerContext, rng: random.Random) -> None:
@@ -172,7 +172,7 @@ class Viewer:
         return "no route"
 
     def _add_to_totals(self, viewer: player.Viewer, counts: Counts, added: Counter[str]) -> None:
-        """Add what a player has counted beyond `added`, by the fields of `ViewerCounts`."""
+        """Add what a player has counted beyond `added`, by the fields of `ViewerTotals`."""
         now = {name: int(counts.counts[name]) for name in ("requests", "segments", "capped")}
         now["received_bytes"] = int(counts.counts["bytes"])
         now["stalls"] = viewer.playback.stalls if viewer.playback else 0
@@ -190,7 +190,7 @@ class Viewer:
 
 
 def _reason_of(error: BaseException) -> str:
-    """The key of an error in `ViewerCounts.failures`."""
+    """The key of an error in `ViewerTotals.failures`."""
     if not isinstance(error, RequestError):
         return str(error)
     if error.request.kind == "route":

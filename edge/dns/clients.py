@@ -12,7 +12,7 @@ _GROUP_BITS = {4: 24, 16: 48}  # by bytes of an address
 _MAPPED = bytes(10) + b"\xff\xff"  # before an IPv4 address at a socket for both families
 
 
-class Client(NamedTuple):
+class DnsClient(NamedTuple):
     """A client subnet, or a resolver that names none."""
 
     place: Place  # without the provider
@@ -28,21 +28,21 @@ def packed(address: str) -> bytes:
 
 
 def group_of(address: bytes) -> bytes:
-    """See `Client.group`."""
+    """See `DnsClient.group`."""
     return address[: _GROUP_BITS[len(address)] // 8]
 
 
-def locate(locator: Locator, address: bytes) -> Client:
+def locate(locator: Locator, address: bytes) -> DnsClient:
     """Look an address up."""
     if address.startswith(_MAPPED):
         place, scope, group = locate(locator, address[len(_MAPPED) :])
-        return Client(place, 8 * len(_MAPPED) + scope, _MAPPED + group)
+        return DnsClient(place, 8 * len(_MAPPED) + scope, _MAPPED + group)
     ip = ipaddress.ip_address(address)
     scope = max(1, locator.scope(ip))  # resolvers give an answer with scope 0 to both families
     # Zones at one position share its viewers by a hash of the address, which must be the same in all of the scope.
     host_bits = ip.max_prefixlen - scope
     place = locator.place_of_address(str(type(ip)(int(ip) >> host_bits << host_bits)))
-    return Client(Place(place.zone, place.region), scope, group_of(address))
+    return DnsClient(Place(place.zone, place.region), scope, group_of(address))
 
 
 def reroute_of(locator: Locator, reroutes: Reroutes, address: bytes) -> Reroute | None:

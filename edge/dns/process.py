@@ -5,7 +5,7 @@ import socket
 from contextlib import ExitStack, closing, suppress
 
 from edge.config import Config
-from edge.dns.responder import Counts, Responder
+from edge.dns.responder import DnsCounts, Responder
 from edge.dns.transport import Transport
 from edge.net.children import SILENCE_MAX_S, receive_message, send_message
 from edge.net.logs import configure_logging
@@ -31,7 +31,7 @@ async def serve(channel: int, *files: int, is_process: bool = True) -> None:
         for sock in sockets:
             await transport.listen(sock, stack)
         while not writer.is_closing():
-            counts, responder.counts = responder.counts, Counts()
+            counts, responder.counts = responder.counts, DnsCounts()
             send_message(writer, counts)
             # If the main process hangs, other name servers know better.
             expiry = asyncio.get_running_loop().call_later(SILENCE_MAX_S, responder.update, None)

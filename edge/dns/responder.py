@@ -36,7 +36,7 @@ class StaticRecords(NamedTuple):
     negative: bytes  # the SOA of an answer without records
 
 
-class Snapshot(NamedTuple):
+class DnsSnapshot(NamedTuple):
     """All that answers depend on, except for the files with places."""
 
     zones: tuple[Zone, ...]  # at least one
@@ -48,7 +48,7 @@ class Snapshot(NamedTuple):
 
 
 @dataclass(slots=True)
-class Counts:
+class DnsCounts:
     """What a name server has done."""
 
     responses: Counter[Code] = field(default_factory=Counter)
@@ -56,7 +56,7 @@ class Counts:
     truncated: Counter[str] = field(default_factory=Counter)  # by reason
     dropped: Counter[str] = field(default_factory=Counter)  # by reason
 
-    def add(self, other: Counts) -> None:
+    def add(self, other: DnsCounts) -> None:
         """Add the counts of a later time."""
         self.responses += other.responses
         self.answers += other.answers
@@ -68,7 +68,7 @@ class Responder:
     """Answers for one domain. Without a snapshot it answers SERVFAIL, so that resolvers ask another server."""
 
     def __init__(self, config: DnsConfig, locator: Locator) -> None:
-        self.counts = Counts()
+        self.counts = DnsCounts()
         self._apex = wire.name_of(config.apex)
         self._ttl_s = config.ttl_s
         self._locator = locator
@@ -84,7 +84,7 @@ class Responder:
         self._http3: frozenset[Endpoint] = frozenset()
         self._all_addresses: list[str] = []  # of zones
 
-    def update(self, snapshot: Snapshot | None) -> None:
+    def update(self, snapshot: DnsSnapshot | None) -> None:
         """Use a new snapshot, and the present contents of the files with places."""
         self._records = snapshot.records if snapshot else None
         if snapshot is None:

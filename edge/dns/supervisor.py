@@ -10,7 +10,7 @@ from edge.config import Config
 from edge.decide.routing.host_names import host_names
 from edge.decide.routing.reroutes import Reroutes
 from edge.dns.http3 import http3_endpoints
-from edge.dns.responder import Counts, Snapshot, StaticRecords
+from edge.dns.responder import DnsCounts, DnsSnapshot, StaticRecords
 from edge.net.children import (
     SILENCE_MAX_S,
     START_MAX_S,
@@ -47,7 +47,7 @@ class NameServer:
         self._read_records()
         self.files = FileWatcher()
         self.files.add((self.config.dns.records_file,), self._read_records)
-        self.counts = Counts()
+        self.counts = DnsCounts()
         self.restarts = 0
         self.is_answering = False
 
@@ -83,11 +83,11 @@ class NameServer:
                 self.is_answering = snapshot is not None
                 await asyncio.sleep(self.zones.max_age_s)
 
-    def _snapshot(self) -> Snapshot | None:
+    def _snapshot(self) -> DnsSnapshot | None:
         zones = tuple(self.zones.refresh().zones.values())
         if not (zones and self.has_joined()):
             return None
         view = self.zones.view()
         names = host_names(view, self.config.dns.apex)
         reroutes = tuple(self.reroutes.values())
-        return Snapshot(zones, names, self.locator.sites, self._records, http3_endpoints(view), reroutes)
+        return DnsSnapshot(zones, names, self.locator.sites, self._records, http3_endpoints(view), reroutes)

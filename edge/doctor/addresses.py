@@ -2,7 +2,7 @@
 
 import ipaddress
 
-from edge.doctor.report import Report
+from edge.doctor.report import Diagnosis
 from edge.doctor.transport import NoReplyError
 from edge.doctor.urls import host_of, origin_of, shown
 
@@ -28,7 +28,7 @@ def reach_of(address: str) -> int | None:
 class Addresses:
     """Compares addresses with that of `entry`, the URL at which the viewer begins."""
 
-    def __init__(self, report: Report, entry: str) -> None:
+    def __init__(self, report: Diagnosis, entry: str) -> None:
         self._report = report
         self._entry = origin_of(entry)
         self._entry_reach: int | None = None

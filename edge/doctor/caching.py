@@ -6,7 +6,7 @@ from urllib.parse import unquote
 
 from edge.cache.lifetime import parse_directives
 from edge.doctor.cache_status import cache_status
-from edge.doctor.report import Level, Report
+from edge.doctor.report import Diagnosis, Level
 from edge.doctor.sessions import RECIPES
 from edge.doctor.stream import Media
 from edge.doctor.transport import Reply
@@ -127,13 +127,13 @@ def _key_fields(url: str) -> set[str]:
     return set(object_query(query_of(url)).split("&")) - {""}
 
 
-def _names(report: Report, fields: set[str]) -> str:
+def _names(report: Diagnosis, fields: set[str]) -> str:
     """The names of some fields. One without a value may itself be a token."""
     names = {unquote(field.partition("=")[0]) if "=" in field else "…" for field in fields}
     return report.quote(",".join(sorted(names)[:_NAMES_MAX]))
 
 
-def _fault(report: Report, repeats: Sequence[Reply]) -> tuple[str, str] | None:
+def _fault(report: Diagnosis, repeats: Sequence[Reply]) -> tuple[str, str] | None:
     """Why none of the responses was a hit, and the remedy; None if that may be normal."""
     last = repeats[-1]
     reason = last.headers.get(NOT_STORED, "")

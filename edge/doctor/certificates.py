@@ -3,7 +3,7 @@
 import ssl
 import time
 
-from edge.doctor.report import Report, duration
+from edge.doctor.report import Diagnosis, duration
 from edge.doctor.transport import NoReplyError, Reply
 from edge.doctor.urls import origin_of
 
@@ -19,7 +19,7 @@ _BY_VERIFY_CODE = {  # X509_V_ERR_… of OpenSSL
 }
 
 
-def report_refused(report: Report, url: str, error: NoReplyError) -> None:
+def report_refused(report: Diagnosis, url: str, error: NoReplyError) -> None:
     """Say why a certificate was refused."""
     untrusted = (
         f"is not trusted ({error})",
@@ -29,7 +29,7 @@ def report_refused(report: Report, url: str, error: NoReplyError) -> None:
     report.add("problem", "certificates", f"The certificate of {origin_of(url)} {fault}.", remedy)
 
 
-def check_expiry(report: Report, reply: Reply) -> None:
+def check_expiry(report: Diagnosis, reply: Reply) -> None:
     """Warn of a valid certificate that expires soon."""
     try:
         begins, ends = (

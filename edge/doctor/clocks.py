@@ -6,8 +6,8 @@ The Date of a response is not used, because it is that of the stored object.
 from collections.abc import Sequence
 
 from edge.doctor.nodes import NodeAnswer
-from edge.doctor.report import Report, duration
-from edge.doctor.stream import Track
+from edge.doctor.report import Diagnosis, duration
+from edge.doctor.stream import TrackPlaylist
 from edge.doctor.urls import shown
 
 TOLERANCE_S = 2.0
@@ -15,7 +15,7 @@ ENCODER_DELAY_S = 30.0  # by which the dates in a live playlist may be behind, b
 _NTP = "Synchronize the clock with NTP, e.g. with chrony."
 
 
-def check_nodes(report: Report, nodes: Sequence[NodeAnswer]) -> None:
+def check_nodes(report: Diagnosis, nodes: Sequence[NodeAnswer]) -> None:
     """Compare the nodes with each other, and with this machine."""
     if not nodes:
         return
@@ -44,7 +44,7 @@ def check_nodes(report: Report, nodes: Sequence[NodeAnswer]) -> None:
         report.add("ok", "clocks", text)
 
 
-def check_dates(report: Report, track: Track, now: float) -> None:
+def check_dates(report: Diagnosis, track: TrackPlaylist, now: float) -> None:
     """Compare the date of the newest segment of an advancing stream with the time of the nodes."""
     if track.ends_at is None:
         return

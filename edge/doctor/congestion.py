@@ -1,12 +1,12 @@
 """Says with which congestion control a server sends to this machine."""
 
 from edge.doctor.nodes import NodeAnswer
-from edge.doctor.report import Level, Report
+from edge.doctor.report import Diagnosis, Level
 from edge.doctor.urls import origin_of
 from edge.net.congestion import BBR, MAKE_BBR_DEFAULT
 
 
-def check_congestion_control(report: Report, node: NodeAnswer) -> None:
+def check_congestion_control(report: Diagnosis, node: NodeAnswer) -> None:
     """Report what the accepted socket uses. It is read here if it is on this machine, or else by the node."""
     echo = node.echo
     reply = node.reply

@@ -1,7 +1,7 @@
 """Judges responses as a browser does for a page of another site (the Fetch standard, "CORS protocol")."""
 
 from edge.doctor.addresses import LOOPBACK, reach_of
-from edge.doctor.report import Report
+from edge.doctor.report import Diagnosis
 from edge.doctor.transport import Reply
 from edge.doctor.urls import host_of, origin_of, shown
 from edge.http.cors import ALLOW_CREDENTIALS, ALLOW_HEADERS, ALLOW_ORIGIN
@@ -16,7 +16,7 @@ def origin_after_redirect(site: str, origin: str, url: str, location: str) -> st
     return HIDDEN_SITE if origin_of(url) not in (site, origin_of(location)) else origin
 
 
-def check_response(report: Report, site: str, origin: str, reply: Reply, *, with_cookies: bool) -> bool:
+def check_response(report: Diagnosis, site: str, origin: str, reply: Reply, *, with_cookies: bool) -> bool:
     """Check whether a page of `site` may read a response to a request with this Origin."""
     server = origin_of(reply.url)
     allowed = joined_field(reply.headers, ALLOW_ORIGIN)
@@ -45,7 +45,7 @@ def check_response(report: Report, site: str, origin: str, reply: Reply, *, with
     return False
 
 
-def check_preflight(report: Report, origin: str, reply: Reply) -> None:
+def check_preflight(report: Diagnosis, origin: str, reply: Reply) -> None:
     """Check the response to a request with `PREFLIGHT`."""
     names = {name.strip().lower() for name in joined_field(reply.headers, ALLOW_HEADERS).split(",")}
     if not 200 <= reply.status < 300:

@@ -2,7 +2,7 @@
 
 import math
 
-from edge.doctor.stream import PATHWAYS_MAX, SEGMENTS_MAX, TRACKS_MAX, Steering, Track, media_of
+from edge.doctor.stream import PATHWAYS_MAX, SEGMENTS_MAX, TRACKS_MAX, SteeringTag, TrackPlaylist, media_of
 from edge.doctor.urls import resolve
 from edge.player.mpd import Representation, Run, read_mpd
 from edge.player.stream import Resource
@@ -11,7 +11,7 @@ _FIRST_BYTES = "0-65535"  # of a representation that is one file
 _LATE_SEGMENTS = 2  # by the clock, players stay this far behind the newest segment
 
 
-class Mpd:
+class FetchedMpd:
     """An MPD from a URL, at a time in seconds since 1970.
 
     Raises:
@@ -26,7 +26,7 @@ class Mpd:
         self._began = mpd.began + self._period.begin_s
         self._elapsed_s = now - self._began
 
-    def tracks(self) -> list[Track]:
+    def tracks(self) -> list[TrackPlaylist]:
         """The first representation of each adaptation set, then others."""
         sets = self._period.sets
         listed = [
@@ -38,23 +38,23 @@ class Mpd:
             for representation in listed[:TRACKS_MAX]
         ]
 
-    def steering(self) -> Steering | None:
+    def steering(self) -> SteeringTag | None:
         """Its content steering."""
         if not self._mpd.steering_uri:
             return None
-        steering = Steering(resolve(self._url, self._mpd.steering_uri))
+        steering = SteeringTag(resolve(self._url, self._mpd.steering_uri))
         for name, base in list(self._mpd.bases.items())[:PATHWAYS_MAX]:
             if (track := self._track(self._period.videos[0], base)).segments:
                 steering.pathways[name] = track.init or track.first_played
         return steering
 
-    def _track(self, source: Representation, base_uri: str) -> Track:
+    def _track(self, source: Representation, base_uri: str) -> TrackPlaylist:
         base = resolve(self._url, base_uri)
         url = resolve(self._url, self._mpd.locations[0])
         is_live = self._mpd.is_live
         if not (source.runs or source.has_timeline or source.resources):
             whole = media_of(base, Resource(source.base, _FIRST_BYTES))
-            return Track(url=url, init=None, segments=[whole], is_live=False, segment_s=0)
+            return TrackPlaylist(url=url, init=None, segments=[whole], is_live=False, segment_s=0)
         steps = self._steps(source)
         listed = [segment for run, step in steps if (segment := source.segment(run, step))]
         resources = (
@@ -65,7 +65,7 @@ class Mpd:
         if source.has_timeline and listed:
             ends_at = self._began + listed[-1].begin_s + listed[-1].seconds
             position = int(1000 * ends_at)
-        return Track(
+        return TrackPlaylist(
             url=url,
             init=source.init and media_of(base, source.init),
             segments=[media_of(base, resource) for resource in resources],

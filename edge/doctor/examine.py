@@ -15,11 +15,11 @@ from edge.doctor import clocks, proxies
 from edge.doctor.addresses import Addresses
 from edge.doctor.congestion import check_congestion_control
 from edge.doctor.failover import check_encoders, check_failover
-from edge.doctor.members import AdminError, Member, check_members, fetch_json, fetch_members
+from edge.doctor.members import AdminError, ListedMember, check_members, fetch_json, fetch_members
 from edge.doctor.name_servers import check_name_servers
 from edge.doctor.nodes import NodeAnswer, Nodes
-from edge.doctor.playback import Playback
-from edge.doctor.report import Report
+from edge.doctor.playback import PlaybackCheck
+from edge.doctor.report import Diagnosis
 from edge.doctor.transport import open_client
 from edge.doctor.urls import origin_of
 from edge.doctor.viewer import Viewer
@@ -49,9 +49,9 @@ class Options:
     headers: Mapping[str, str] = field(default_factory=dict)
 
 
-async def examine(options: Options, admin: Admin) -> Report:
+async def examine(options: Options, admin: Admin) -> Diagnosis:
     """Play the stream and ask the nodes. It ends within `PLAY_MAX_S` and `ASK_MAX_S`."""
-    report = Report(_secrets(options))
+    report = Diagnosis(_secrets(options))
     # Players in pages of other sites send no cookies by default.
     keeps_cookies = options.site in ("", origin_of(options.url))
     async with (
@@ -63,7 +63,7 @@ async def examine(options: Options, admin: Admin) -> Report:
         )
         other = replace(viewer, http=other_http, user_agent="edge-doctor (second viewer)")
         nodes = Nodes(viewer)
-        await _within(PLAY_MAX_S, report, "Playing", Playback(viewer, nodes).play(other))
+        await _within(PLAY_MAX_S, report, "Playing", PlaybackCheck(viewer, nodes).play(other))
         await _within(ASK_MAX_S, report, "Asking the nodes", _ask_nodes(viewer, nodes, admin))
     viewer.addresses.summarize()
     for node in nodes.answers:
@@ -78,7 +78,7 @@ async def examine(options: Options, admin: Admin) -> Report:
     return report
 
 
-async def _within(limit_s: float, report: Report, name: str, checks: Awaitable[None]) -> None:
+async def _within(limit_s: float, report: Diagnosis, name: str, checks: Awaitable[None]) -> None:
     try:
         async with asyncio.timeout(limit_s):
             await checks
@@ -118,7 +118,7 @@ async def _check_dns(viewer: Viewer, admin: Admin, *, is_its_cluster: bool) -> N
             await check_name_servers(viewer.report, cluster)
 
 
-async def _list_members(report: Report, used: list[NodeAnswer], admin: Admin) -> list[Member] | None:
+async def _list_members(report: Diagnosis, used: list[NodeAnswer], admin: Admin) -> list[ListedMember] | None:
     """The members of the cluster that has answered the player; None if they are not known."""
     try:
         members = await fetch_members(admin.http, admin.url)

@@ -13,9 +13,9 @@ from edge.decide.origins.stream_checks import (
     StateAtOrigin,
     StreamChecks,
 )
-from edge.doctor.members import AdminError, Member, fetch_json
+from edge.doctor.members import AdminError, ListedMember, fetch_json
 from edge.doctor.nodes import NodeAnswer, Nodes
-from edge.doctor.report import Report
+from edge.doctor.report import Diagnosis
 from edge.doctor.urls import origin_of, resolve, shown
 from edge.http.marks import ROUTE_PATH, path_to_sign, without_tokens
 
@@ -28,7 +28,7 @@ _SET_ADDRESS = (
 
 
 async def check_failover(
-    report: Report, nodes: Nodes, entry: str, used: Sequence[NodeAnswer], members: Sequence[Member]
+    report: Diagnosis, nodes: Nodes, entry: str, used: Sequence[NodeAnswer], members: Sequence[ListedMember]
 ) -> None:
     """Check the zone addresses.
 
@@ -69,7 +69,7 @@ async def check_failover(
         report.add("ok", "failover", text)
 
 
-async def _leads_to_its_nodes(report: Report, nodes: Nodes, address: str) -> bool:
+async def _leads_to_its_nodes(report: Diagnosis, nodes: Nodes, address: str) -> bool:
     found = await nodes.ask(address, "public.zone_advertise") if _origin(address) else None
     if found and found.echo.zone_address == address:
         return True
@@ -83,7 +83,7 @@ async def _leads_to_its_nodes(report: Report, nodes: Nodes, address: str) -> boo
     return False
 
 
-def _check_reserve(report: Report, address: str, members: Sequence[Member]) -> None:
+def _check_reserve(report: Diagnosis, address: str, members: Sequence[ListedMember]) -> None:
     loads = [member.load for member in members if member.load and member.load.capacity and member.load.health]
     viewers = sum(load.streams for load in loads)
     left = sum(load.capacity for load in loads) - max((load.capacity for load in loads), default=0)
@@ -107,7 +107,7 @@ _HELP = "docs/backup-encoders.md"
 
 
 async def check_encoders(
-    report: Report, http: aiohttp.ClientSession, admin: str, entry: str, prefix: str
+    report: Diagnosis, http: aiohttp.ClientSession, admin: str, entry: str, prefix: str
 ) -> None:
     """Let a node ask its origins for the stream at the URL `entry`. A proxy removes `prefix` from its path."""
     url = urlsplit(entry)
@@ -138,7 +138,7 @@ async def check_encoders(
             _report_backup(report, backup)
 
 
-def _report_backup(report: Report, backup: AtOrigin) -> None:
+def _report_backup(report: Diagnosis, backup: AtOrigin) -> None:
     text = f"The backup {report.quote(backup.url)} {MEANINGS[backup.state]}"
     if backup.state is not StateAtOrigin.LIVE:
         remedy = "Check that its encoder runs, and that it publishes the same paths and accepts the same credentials."

@@ -7,7 +7,7 @@ import aiohttp
 import msgspec
 
 from edge.doctor.nodes import Nodes
-from edge.doctor.report import Report
+from edge.doctor.report import Diagnosis
 from edge.doctor.transport import ERRORS, read_body
 from edge.doctor.urls import resolve, shown
 from edge.model import ZONE_URL_TAG
@@ -15,7 +15,7 @@ from edge.model import ZONE_URL_TAG
 MEMBERS_MAX = 64  # that are asked, all at once
 
 
-class Load(msgspec.Struct):
+class ListedLoad(msgspec.Struct):
     """What is read of a member's load."""
 
     streams: int
@@ -23,14 +23,14 @@ class Load(msgspec.Struct):
     health: int
 
 
-class Member(msgspec.Struct):
+class ListedMember(msgspec.Struct):
     """What is read of a member in `GET /v1/view`."""
 
     name: str
     status: str
     public: str
     tags: dict[str, str] = {}
-    load: Load | None = None
+    load: ListedLoad | None = None
 
     @property
     def zone_url(self) -> str:
@@ -39,14 +39,14 @@ class Member(msgspec.Struct):
 
 
 class _View(msgspec.Struct):
-    members: list[Member]
+    members: list[ListedMember]
 
 
 class AdminError(Exception):
     """The admin port gives no list of members; the message says what it does."""
 
 
-async def fetch_members(http: aiohttp.ClientSession, admin: str) -> list[Member]:
+async def fetch_members(http: aiohttp.ClientSession, admin: str) -> list[ListedMember]:
     """The members that have not left.
 
     Raises:
@@ -78,7 +78,7 @@ async def fetch_json[Body](
         raise AdminError("does not answer") from None
 
 
-async def check_members(report: Report, nodes: Nodes, members: list[Member]) -> None:
+async def check_members(report: Diagnosis, nodes: Nodes, members: list[ListedMember]) -> None:
     """Check that all members are alive, and that their public URLs lead to them if viewers need these."""
     alive = [member for member in members if member.status == "alive"]
     for member in members:
@@ -101,7 +101,7 @@ async def check_members(report: Report, nodes: Nodes, members: list[Member]) -> 
         report.add("note", "cluster", f"Only the first {len(asked)} members were asked.")
 
 
-async def _check_member(report: Report, nodes: Nodes, member: Member, *, is_shared: bool) -> None:
+async def _check_member(report: Diagnosis, nodes: Nodes, member: ListedMember, *, is_shared: bool) -> None:
     name = report.quote(member.name)
     remedy = "Set its public.advertise to a URL at which viewers reach it."
     try:

@@ -19,7 +19,7 @@ from edge.config import DnsConfig
 from edge.config.dns import label_of
 from edge.dns.explain import DnsExplanation
 from edge.dns.responder import ADDRESSES_MAX
-from edge.doctor.report import Report
+from edge.doctor.report import Diagnosis
 
 TIMEOUT_S = 2.0
 ZONES_MAX = 16  # that are compared
@@ -30,7 +30,7 @@ _Question = tuple[str, RdataType]
 _Answers = dict[_Question, frozenset[str]]
 
 
-async def check_name_servers(report: Report, cluster: DnsExplanation) -> None:
+async def check_name_servers(report: Diagnosis, cluster: DnsExplanation) -> None:
     """Check the domain of a cluster that has one."""
     if not cluster.servers:
         report.add("note", "dns", "Not checked: this node has no dns.servers. Use --admin of a name server.")
@@ -44,7 +44,7 @@ async def check_name_servers(report: Report, cluster: DnsExplanation) -> None:
     )
 
 
-async def _check_delegation(report: Report, cluster: DnsExplanation) -> None:
+async def _check_delegation(report: Diagnosis, cluster: DnsExplanation) -> None:
     try:
         async with asyncio.timeout(4 * TIMEOUT_S):
             referral = await _ask_parent(cluster.domain)
@@ -82,7 +82,7 @@ async def _ask_parent(domain: str) -> dns.message.Message:
     raise TimeoutError
 
 
-async def _compare_servers(report: Report, cluster: DnsExplanation) -> None:
+async def _compare_servers(report: Diagnosis, cluster: DnsExplanation) -> None:
     """The entry is not compared: it follows the load, which may change between two queries."""
     labels = [label_of(zone.zone) for zone in cluster.zones if 0 < len(zone.addresses) <= ADDRESSES_MAX]
     names = [f"{label}.{cluster.domain}" for label in labels[:ZONES_MAX] if label]
@@ -109,7 +109,7 @@ async def _compare_servers(report: Report, cluster: DnsExplanation) -> None:
             )
 
 
-async def _answers_of(report: Report, address: str, questions: list[_Question]) -> _Answers:
+async def _answers_of(report: Diagnosis, address: str, questions: list[_Question]) -> _Answers:
     """What one server answers; nothing if it does not work."""
     protocol = "UDP"
     try:

@@ -5,11 +5,11 @@ import time
 from dataclasses import dataclass, replace
 
 from edge.doctor import caching, clocks, refusals, sessions, steering
-from edge.doctor.dash import Mpd
+from edge.doctor.dash import FetchedMpd
 from edge.doctor.hls import Playlist
 from edge.doctor.nodes import Nodes
 from edge.doctor.report import duration
-from edge.doctor.stream import TRACKS_MAX, Media, Steering, Track
+from edge.doctor.stream import TRACKS_MAX, Media, SteeringTag, TrackPlaylist
 from edge.doctor.transport import BODY_MAX_BYTES, Reply
 from edge.doctor.urls import file_of, shown
 from edge.doctor.viewer import Viewer
@@ -25,13 +25,13 @@ _SEGMENT_MIN_S = 1.0
 class _Opened:
     """A stream whose playlists were loaded."""
 
-    tracks: list[Track]
+    tracks: list[TrackPlaylist]
     playlist: Reply  # of the first track
-    steering: Steering | None = None
+    steering: SteeringTag | None = None
     parent: Playlist | None = None
 
 
-class Playback:
+class PlaybackCheck:
     """Plays the stream at `viewer.entry`."""
 
     def __init__(self, viewer: Viewer, nodes: Nodes) -> None:
@@ -66,7 +66,7 @@ class Playback:
             await asyncio.gather(*(self._get(media, steering.SOURCE) for media in objects))
         has_played = all(segments) and (not track.is_live or await self._follow(track, opened.parent))
         if segments[0] and is_cached:
-            again = await Playback(other, self._nodes).find_again(played, self._ahead_s)
+            again = await PlaybackCheck(other, self._nodes).find_again(played, self._ahead_s)
             await caching.check_other_viewer(other, segments[0], played, again or played)
         if has_played:
             form = "DASH" if format_of(entry.body) is Format.MPD else "HLS"
@@ -110,7 +110,7 @@ class Playback:
         refusals.check_stale(self._report, reply)
         return reply
 
-    async def _get_segment(self, track: Track) -> Reply | None:
+    async def _get_segment(self, track: TrackPlaylist) -> Reply | None:
         reply = await self._get(track.first_played)
         if reply is None and track.is_by_clock:
             text = "Players compute the segments of this MPD from the time, so a wrong clock of the encoder gives 404."
@@ -138,10 +138,10 @@ class Playback:
         loaded = [(reply, track) for reply in replies if reply for track in self._tracks(reply, parent)[:1]]
         return _Opened([track for _, track in loaded], loaded[0][0], steered, parent) if loaded else None
 
-    def _mpd(self, reply: Reply) -> Mpd:
-        return Mpd(reply.url, reply.body, time.time() + self._ahead_s)
+    def _mpd(self, reply: Reply) -> FetchedMpd:
+        return FetchedMpd(reply.url, reply.body, time.time() + self._ahead_s)
 
-    def _tracks(self, reply: Reply, parent: Playlist | None) -> list[Track]:
+    def _tracks(self, reply: Reply, parent: Playlist | None) -> list[TrackPlaylist]:
         """The tracks with segments in a media playlist or an MPD; if there are none, the report says why."""
         form = format_of(reply.body)
         if form not in PLAYLISTS or form is Format.MULTIVARIANT:
@@ -158,12 +158,12 @@ class Playback:
             return self._unreadable(reply, "is malformed")
         return [track for track in tracks if track.segments] or self._unreadable(reply, "has no segment yet")
 
-    def _unreadable(self, reply: Reply, fault: str) -> list[Track]:
+    def _unreadable(self, reply: Reply, fault: str) -> list[TrackPlaylist]:
         remedy = "Give the URL that players get, and check what the origin sends for it."
         self._report.add("problem", "playback", f"{shown(reply.url)} {fault}.", remedy, cause=fault)
         return []
 
-    async def _follow(self, track: Track, parent: Playlist | None) -> bool:
+    async def _follow(self, track: TrackPlaylist, parent: Playlist | None) -> bool:
         """Reload a live playlist until it has a new segment; return whether that was played."""
         segment_s = max(_SEGMENT_MIN_S, track.segment_s)
         stall_s = STALL_SEGMENTS * segment_s + 2

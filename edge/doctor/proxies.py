@@ -2,13 +2,13 @@
 
 from edge.doctor.addresses import PUBLIC, reach_of
 from edge.doctor.nodes import NodeAnswer
-from edge.doctor.report import Level, Report
+from edge.doctor.report import Diagnosis, Level
 from edge.doctor.urls import origin_of
 
 _EFFECT = "All its viewers then count as one, have its location, and share one limit of connections."
 
 
-def check_proxy(report: Report, node: NodeAnswer) -> None:
+def check_proxy(report: Diagnosis, node: NodeAnswer) -> None:
     """Report a proxy in front of a node that hides the viewer's address or scheme."""
     echo = node.echo
     origin = origin_of(node.reply.url)
@@ -31,7 +31,7 @@ def check_proxy(report: Report, node: NodeAnswer) -> None:
     report.add("ok", "proxy", f"Nodes see this machine as {address}{country}{way}.", cause="address")
 
 
-def _address_fault(report: Report, node: NodeAnswer) -> tuple[Level, str, str] | None:
+def _address_fault(report: Diagnosis, node: NodeAnswer) -> tuple[Level, str, str] | None:
     echo = node.echo
     origin = origin_of(node.reply.url)
     address = report.quote(node.echo.address)

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from edge.config import TOKEN_FIELD
 from edge.doctor.cache_status import cache_status
 from edge.doctor.nodes import NodeAnswer
-from edge.doctor.report import Report, Topic, duration
+from edge.doctor.report import Diagnosis, Topic, duration
 from edge.doctor.transport import Reply
 from edge.doctor.urls import shown
 from edge.public.signing.formats import find_token
@@ -55,7 +55,7 @@ _SESSION: _Explanation = (
 
 
 def explain(
-    report: Report, reply: Reply, headers: Mapping[str, str], node: NodeAnswer | None, *, has_session: bool
+    report: Diagnosis, reply: Reply, headers: Mapping[str, str], node: NodeAnswer | None, *, has_session: bool
 ) -> None:
     """Report why a request was refused. `headers` may have its token, and `node` is the one that has answered."""
     text = reply.body[:1024].decode(errors="replace")
@@ -70,7 +70,7 @@ def explain(
     report.add("problem", topic, f"{shown(reply.url)} answers {reply.status}: {fault}.", remedy, cause=remedy)
 
 
-def check_stale(report: Report, reply: Reply) -> None:
+def check_stale(report: Diagnosis, reply: Reply) -> None:
     """Warn if a node has served an old response because its fill failed."""
     if failure := cache_status(reply).failure:
         text = f"{shown(reply.url)} is an old copy, because {_origin_fault(report, failure)}."
@@ -87,7 +87,7 @@ def _token(reason: str, with_token: str, reply: Reply, node: NodeAnswer | None) 
     return "access", fault, _TOKEN_REMEDIES.get(reason, "Give it only the claims that docs/signing.md lists.")
 
 
-def _place(report: Report, reason: str, node: NodeAnswer | None) -> _Explanation:
+def _place(report: Diagnosis, reason: str, node: NodeAnswer | None) -> _Explanation:
     address = report.quote(node.echo.address) if node else "this machine's address"
     if reason == "unknown":
         remedy = (
@@ -102,7 +102,7 @@ def _place(report: Report, reason: str, node: NodeAnswer | None) -> _Explanation
     return "access", f"the service excludes the network of {address}", _LISTS
 
 
-def _other(report: Report, reply: Reply) -> _Explanation:
+def _other(report: Diagnosis, reply: Reply) -> _Explanation:
     status = cache_status(reply)
     is_text = reply.headers.get("Content-Type", "").startswith(("text/plain", "application/octet-stream"))
     text = report.quote(reply.body.decode(errors="replace")) if is_text else ""
@@ -138,6 +138,6 @@ def _other(report: Report, reply: Reply) -> _Explanation:
     return "playback", f"the request has not reached a node's cache{said}", remedy
 
 
-def _origin_fault(report: Report, failure: str) -> str:
+def _origin_fault(report: Diagnosis, failure: str) -> str:
     known = _FAILURES.get(failure) or report.quote(failure).replace("status_", "it answers ")
     return f"the origin fails: {known}"

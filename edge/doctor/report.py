@@ -41,7 +41,7 @@ class Finding(NamedTuple):
     remedy: str
 
 
-class Report:
+class Diagnosis:
     """Collects findings. `secrets` are texts that must not appear in them, even if a server repeats them."""
 
     def __init__(self, secrets: Iterable[str] = ()) -> None:

@@ -6,7 +6,7 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from edge.doctor.stream import PATHWAYS_MAX, Media, Steering
+from edge.doctor.stream import PATHWAYS_MAX, Media, SteeringTag
 from edge.doctor.urls import origin_of, resolve, shown
 from edge.doctor.viewer import Viewer
 
@@ -41,7 +41,7 @@ def server_of(uri: str) -> str:
     return uri
 
 
-async def steered_objects(viewer: Viewer, steering: Steering) -> list[Media]:
+async def steered_objects(viewer: Viewer, steering: SteeringTag) -> list[Media]:
     """What players would request if they tried each pathway of the manifest, and reloaded it."""
     reply = await viewer.get(steering.server, source=SOURCE)
     if reply is None or reply.status == 410:  # 410: steering was turned off

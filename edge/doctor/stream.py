@@ -21,7 +21,7 @@ class Media(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Track:
+class TrackPlaylist:
     """One version of the playlist of a rendition."""
 
     url: str  # at which it is reloaded
@@ -40,7 +40,7 @@ class Track:
 
 
 @dataclass(slots=True)
-class Steering:
+class SteeringTag:
     """Content steering, as a playlist describes it."""
 
     server: str  # URL of the manifest

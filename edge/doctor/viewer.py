@@ -7,7 +7,7 @@ import aiohttp
 
 from edge.doctor import certificates, cors
 from edge.doctor.addresses import REDIRECT, Addresses
-from edge.doctor.report import Report
+from edge.doctor.report import Diagnosis
 from edge.doctor.transport import NoReplyError, Reply, send
 from edge.doctor.urls import origin_of, resolve, shown
 from edge.http.explain import EXPLAIN
@@ -22,7 +22,7 @@ class Viewer:
     """One viewer. Its methods return None if there is no response, and the report then says why."""
 
     http: aiohttp.ClientSession
-    report: Report
+    report: Diagnosis
     addresses: Addresses
     entry: str  # the URL that the player was given
     site: str = ""  # origin of the player's page; empty: the player is not in a browser

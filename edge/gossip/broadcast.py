@@ -27,7 +27,7 @@ def retransmit_limit(retransmit: int, members: int) -> int:
 Record = tuple[str, bytes]  # key, encoded update
 
 
-class Selection:
+class TakenUpdates:
     """Updates taken from the queues for one datagram; `mark_sent` or `restore` of `Broadcasts` returns them."""
 
     __slots__ = ("batches", "bytes")
@@ -79,7 +79,7 @@ class Queue:
         if sends is not None:
             del self._by_sends[sends][key]
 
-    def take(self, max_bytes: int, selection: Selection) -> int:
+    def take(self, max_bytes: int, selection: TakenUpdates) -> int:
         """Move updates that fit into `max_bytes` to `selection`. Return their size with separators."""
         used = 0
         skipped = list[tuple[int, Record]]()
@@ -151,12 +151,12 @@ class Broadcasts:
         self._taken = 0  # selections
         self._queues = (self.urgent, self.regular, self.quality, self.regions, self.detail, self.bulk)
 
-    def take(self, max_bytes: int, *, other_region: bool = False) -> Selection:
+    def take(self, max_bytes: int, *, other_region: bool = False) -> TakenUpdates:
         """Select updates for one datagram. With separators and frames they take at most `max_bytes`.
 
         The caller must pass the result to `mark_sent` or `restore` before it changes the queues.
         """
-        selection = Selection()
+        selection = TakenUpdates()
         shares = self._other_region_shares() if other_region else self._shares()
         framed = [queue for queue, _ in shares if queue.overhead_bytes]
         free = space = max_bytes - sum([queue.overhead_bytes + _SEPARATOR_BYTES for queue in framed])
@@ -192,26 +192,26 @@ class Broadcasts:
             (queue, share) for queue, share in zip(queues, _OTHER_REGION_SHARES, strict=True) if len(queue)
         ]
 
-    def take_urgent(self, max_bytes: int) -> Selection:
+    def take_urgent(self, max_bytes: int) -> TakenUpdates:
         """Select urgent updates only, for datagrams other than gossip."""
-        selection = Selection()
+        selection = TakenUpdates()
         if len(self.urgent):
             selection.bytes = self.urgent.take(max_bytes, selection)
         return selection
 
-    def messages(self, selection: Selection) -> list[bytes]:
+    def messages(self, selection: TakenUpdates) -> list[bytes]:
         """Return the selected updates as messages."""
         encoded: tuple[list[bytes], ...] = ([], [], [], [], [], [])
         for queue, _, batch in selection.batches:
             encoded[queue.place].extend([update for _, update in batch])
         return [message for queue in self._queues for message in queue.messages(encoded[queue.place])]
 
-    def restore(self, selection: Selection) -> None:
+    def restore(self, selection: TakenUpdates) -> None:
         """Put back all selected updates, because the datagram is not sent."""
         for queue, sends, batch in reversed(selection.batches):
             queue.restore(sends, batch)
 
-    def mark_sent(self, selection: Selection) -> None:
+    def mark_sent(self, selection: TakenUpdates) -> None:
         """Count one transmission of each selected update, in an order that keeps the newest ones first."""
         for queue, sends, batch in reversed(selection.batches):
             queue.mark_sent(sends, batch)

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from edge.gossip.broadcast import Broadcasts, Selection
+from edge.gossip.broadcast import Broadcasts, TakenUpdates
 from edge.gossip.counters import Counters
 from edge.model import Address
 from edge.wire.frame import DATAGRAM_MAX_BYTES, OVERHEAD_BYTES, Encryptor
@@ -77,7 +77,7 @@ class Outbox:
             while end < len(messages) and size + 1 + len(messages[end]) <= budget:
                 size += 1 + len(messages[end])
                 end += 1
-            updates = Selection()
+            updates = TakenUpdates()
             if end == len(messages):
                 space = budget - size - 2
                 updates = (

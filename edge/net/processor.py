@@ -47,7 +47,7 @@ def waits_for_disk(pid: int) -> bool:
     return False
 
 
-class Usage(NamedTuple):
+class ProcessorUsage(NamedTuple):
     """Of some processes between two readings."""
 
     cores: float = 0.0  # that they have used together
@@ -59,9 +59,9 @@ class ProcessorMeter:
 
     def __init__(self) -> None:
         self._last = Reading(0.0, {})
-        self._usage = Usage()
+        self._usage = ProcessorUsage()
 
-    def update(self, reading: Reading) -> Usage:
+    def update(self, reading: Reading) -> ProcessorUsage:
         """The usage since the last reading; the same as before if this one is not newer."""
         before = self._last.times
         seconds = reading.at - self._last.at
@@ -70,5 +70,5 @@ class ProcessorMeter:
             running_s = sum(now.running_s - then.running_s for then, now in both.values())
             busy = {pid: min(1.0, (sum(now) - sum(then)) / seconds) for pid, (then, now) in both.items()}
             self._last = reading
-            self._usage = Usage(running_s / seconds, busy)
+            self._usage = ProcessorUsage(running_s / seconds, busy)
         return self._usage

@@ -12,7 +12,7 @@ from pathlib import Path
 from edge.cache.backend import Figures
 from edge.cache.disk.workers import BusyError
 from edge.cache.purge import Purge
-from edge.cache.tiers import Tier
+from edge.cache.tiers import TierSize
 from edge.config import Config
 from edge.config.protection import Protection
 from edge.decide.overload.judge import Strain
@@ -287,7 +287,7 @@ class NginxBackend:
         self.workers.read_writes()
         index = self._nginx.index
         own = self._cache.figures()
-        tier = Tier(
+        tier = TierSize(
             "nginx", index.size_bytes, self._config.max_bytes, len(index), self._scanner.evicted_files
         )
         return Figures(

@@ -15,7 +15,7 @@ from edge.http.keys import MEDIA, kind_of, path_of
 from edge.http.request import Client, Request
 from edge.http.response import Response, StoredResponse
 from edge.nginx.cache_file_header import ResponseId
-from edge.nginx.keys import Fill, is_unambiguous
+from edge.nginx.keys import NginxFill, is_unambiguous
 from edge.nginx.protocol import (
     CACHE_FILL,
     CACHE_STATUS_DETAIL,
@@ -59,7 +59,7 @@ def identify(headers: Mapping[str, str], own_user_agent: str) -> Forwarding:
     """Read the headers that nginx adds to requests."""
     fill = headers.get(CACHE_FILL, "")
     is_prefetch = headers.get("User-Agent", "") == own_user_agent
-    return Forwarding(headers.get(VIEWER_ADDRESS, ""), fill != "", is_prefetch, Fill.shard_in(fill))
+    return Forwarding(headers.get(VIEWER_ADDRESS, ""), fill != "", is_prefetch, NginxFill.shard_in(fill))
 
 
 def reason_not_storable(response: Response, stored: StoredResponse, key: str, now: float) -> str:

@@ -20,7 +20,7 @@ from edge.http.marks import Marks
 from edge.http.request import Request
 from edge.nginx.protocol import CACHE_FILL
 
-CHECKED = "!"  # in a `Fill`: nginx checks the tokens of requests for the path
+CHECKED = "!"  # in a `NginxFill`: nginx checks the tokens of requests for the path
 PLAYLIST_NAMES = r"\.(m3u8|mpd)$"
 # What nginx wants, if it is not the whole object: a slice, or the node of the shard whose number follows.
 SLICE = "slice"
@@ -68,7 +68,7 @@ def query_patterns(rule: QueryRule) -> dict[str, str]:
     }
 
 
-class Fill(NamedTuple):
+class NginxFill(NamedTuple):
     """What nginx would store as the response to its request."""
 
     services: str  # version of the services that nginx knows
@@ -79,7 +79,7 @@ class Fill(NamedTuple):
     restricted_by: str = ""  # the service whose countries and networks nginx checks for it
 
     @classmethod
-    def parse(cls, value: str, request: Request) -> Fill:
+    def parse(cls, value: str, request: Request) -> NginxFill:
         """Parse the field `CACHE_FILL` of a request. server.conf.j2 has its form."""
         value, route, secret_id, part, *_ = [*value.split(" "), "", "", ""]
         selected, _, query = value.removeprefix(CHECKED).partition("?")

@@ -24,7 +24,7 @@ _FETCHES_MAX = 256
 HIGH_RATE = 3.0  # requests per second for the segments of a rendition; six viewers with segments of 2 s
 
 
-class Demand:
+class SegmentRequests:
     """How often viewers request segments, by folder."""
 
     def __init__(self) -> None:

@@ -6,7 +6,7 @@ change its meaning.
 
 # Fields of nginx's requests. nginx overwrites what a viewer sends under these names.
 VIEWER_ADDRESS = "Edge-Viewer"  # the address of nginx's client
-CACHE_FILL = "Edge-Asked"  # nginx may store the response, under this key (`edge.nginx.keys.Fill`)
+CACHE_FILL = "Edge-Asked"  # nginx may store the response, under this key (`edge.nginx.keys.NginxFill`)
 
 # Fields of the node's responses. nginx stores them, and does not send them to viewers.
 RESPONSE_ID = "Edge-Fill"  # by which a purge recognises the cache file

@@ -13,7 +13,7 @@ from edge.http.request import STEERING_PREFIX, Request
 from edge.http.response import Response, Vary
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.cache_state import HEADER_BYTES, NginxCacheState
-from edge.nginx.keys import Fill
+from edge.nginx.keys import NginxFill
 from edge.nginx.protocol import CACHE_FILL, NO_STORE, NODE_URL, RESPONSE_ID, VIEWER_CACHE_CONTROL
 
 _STORED_MAX_S = 10.0  # nothing of this stays in nginx's cache for longer
@@ -73,7 +73,7 @@ class RouteCache:
 
 def _key(request: Request, response: Response) -> str:
     """Under which key nginx would store a response; empty if it must not."""
-    fill = Fill.parse(request.headers[CACHE_FILL], request)
+    fill = NginxFill.parse(request.headers[CACHE_FILL], request)
     if not fill.key or response.is_personal:
         return ""
     if request.marks and request.shard is not None:

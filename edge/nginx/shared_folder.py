@@ -122,7 +122,7 @@ class SharedFolder(NamedTuple):
         return self.cache / name[-1] / name[-3:-1] / name
 
 
-class OpenedFolder(NamedTuple):
+class OpenedSharedFolder(NamedTuple):
     """The result of `open_folder`."""
 
     lock_fd: int  # the kernel releases the lock when the process ends, however it ends
@@ -130,7 +130,7 @@ class OpenedFolder(NamedTuple):
     missed_purges: str  # why the cache may have missed purges; empty if it has not
 
 
-def open_folder(folder: SharedFolder) -> OpenedFolder:
+def open_folder(folder: SharedFolder) -> OpenedSharedFolder:
     """Create the folder if it does not exist, and lock it for this process.
 
     Raises:
@@ -150,7 +150,7 @@ def open_folder(folder: SharedFolder) -> OpenedFolder:
         hint = "give each node its own folder"
         raise ConfigError(FIELD, f"{folder.root} is used by another process", hint) from None
     has_files = folder.cache.is_dir() and any(folder.cache.iterdir())
-    return OpenedFolder(lock_fd, has_files, _missed_purges(folder) if has_files else "")
+    return OpenedSharedFolder(lock_fd, has_files, _missed_purges(folder) if has_files else "")
 
 
 def bind_socket(folder: SharedFolder, name: str, kind: socket.SocketKind) -> socket.socket:

@@ -22,7 +22,7 @@ from edge.player.stream import (
     Rendition,
     Resource,
     Segment,
-    Track,
+    TrackPosition,
     resolve_url,
 )
 
@@ -48,7 +48,9 @@ class DashStream:
         self._failed_locations = Penalties[str]()
         self._keep(response)
 
-    async def next_segment(self, track: Track, choose: Choice, other: Track | None) -> Segment:
+    async def next_segment(
+        self, track: TrackPosition, choose: Choice, other: TrackPosition | None
+    ) -> Segment:
         """See `Stream`."""
         while True:
             await self._reload_after(max(self._mpd.update_s, track.target_s))
@@ -73,11 +75,11 @@ class DashStream:
                     return self._segment(rendition, representation, listed, end_s)
                 await asyncio.sleep(min(wait_s, track.target_s))
 
-    async def refresh(self, track: Track) -> None:
+    async def refresh(self, track: TrackPosition) -> None:
         """See `Stream`."""
         await self._reload_after(max(self._mpd.update_s, track.target_s))
 
-    def forget(self, track: Track) -> None:
+    def forget(self, track: TrackPosition) -> None:
         """See `Stream`. Nothing ties a track to a representation."""
 
     def switch_location(self) -> bool:
@@ -115,7 +117,7 @@ class DashStream:
         )
 
     async def _find(
-        self, track: Track, rendition: Rendition, position: float
+        self, track: TrackPosition, rendition: Rendition, position: float
     ) -> tuple[Period, Representation, Listed] | None:
         """The first segment at or after a position, in the representation of its period that is most alike."""
         for period in self._mpd.periods:
@@ -144,7 +146,7 @@ class DashStream:
             self._indexed[key] = add_index(representation, response.body)
         return self._indexed[key]
 
-    def _position_of(self, track: Track, other: Track | None) -> float:
+    def _position_of(self, track: TrackPosition, other: TrackPosition | None) -> float:
         if track.position is None:
             track.first = self._start(track) if other is None or other.first is None else other.first
             return track.first
@@ -154,7 +156,7 @@ class DashStream:
             return self._start(track)
         return track.position
 
-    def _start(self, track: Track) -> float:
+    def _start(self, track: TrackPosition) -> float:
         """The position at which playback begins: some segments before the live edge, and within the window."""
         mpd = self._mpd
         if not mpd.is_live:

@@ -24,7 +24,7 @@ from edge.player.stream import (
     Rendition,
     Resource,
     Segment,
-    Track,
+    TrackPosition,
 )
 from edge.playlists.parse import Format, format_of
 
@@ -79,7 +79,9 @@ class HlsStream:
     # By kind of track: the highest end of its playlists, and when that came.
     _newest: dict[str, tuple[float, float]] = field(default_factory=dict)
 
-    async def next_segment(self, track: Track, choose: Choice, other: Track | None) -> Segment:
+    async def next_segment(
+        self, track: TrackPosition, choose: Choice, other: TrackPosition | None
+    ) -> Segment:
         """See `Stream`."""
         loaded = self._loaded.get(track.kind) or await self._load(track, choose())
         while True:
@@ -98,7 +100,7 @@ class HlsStream:
                     await self._load(track, loaded.rendition)  # so that a slow viewer sees the window move
                 return _segment(entry, loaded)
 
-    async def refresh(self, track: Track) -> None:
+    async def refresh(self, track: TrackPosition) -> None:
         """See `Stream`."""
         before = self._loaded.get(track.kind)
         now = time.monotonic()
@@ -107,11 +109,11 @@ class HlsStream:
             if self._loaded.get(track.kind) is before:  # otherwise the track has gone on meanwhile
                 self._keep(track, before.rendition, response, now)
 
-    def forget(self, track: Track) -> None:
+    def forget(self, track: TrackPosition) -> None:
         """See `Stream`."""
         self._loaded.pop(track.kind, None)
 
-    async def _load(self, track: Track, rendition: Rendition) -> _Loaded:
+    async def _load(self, track: TrackPosition, rendition: Rendition) -> _Loaded:
         now = time.monotonic()
         return self._keep(track, rendition, await self._request(rendition), now)
 
@@ -119,7 +121,7 @@ class HlsStream:
         request = Request(Resource(rendition.url), "playlist", kbps=rendition.kbps, policy=PLAYLIST)
         return await self.requester.send(request)
 
-    async def _reload(self, track: Track, before: _Loaded) -> _Loaded:
+    async def _reload(self, track: TrackPosition, before: _Loaded) -> _Loaded:
         now = time.monotonic()
         directives = before.directives(track.position or 0.0, now)
         is_held = "_HLS_msn" in directives
@@ -139,7 +141,9 @@ class HlsStream:
             track.on_fault("playlist stuck")
         return loaded
 
-    def _keep(self, track: Track, rendition: Rendition, response: Response, requested: float) -> _Loaded:
+    def _keep(
+        self, track: TrackPosition, rendition: Rendition, response: Response, requested: float
+    ) -> _Loaded:
         playlist = parse_media(response.body)
         variables = read_variables(response.body, response.url, self.variables)
         track.target_s = playlist.target_s
@@ -160,7 +164,7 @@ def open_hls(requester: Requester, response: Response) -> HlsStream:
     return HlsStream(requester, Presentation({DEFAULT_PATHWAY: pathway}, DEFAULT_PATHWAY), variables)
 
 
-def _position_in(loaded: _Loaded, track: Track, other: Track | None) -> float:
+def _position_in(loaded: _Loaded, track: TrackPosition, other: TrackPosition | None) -> float:
     """Where a track goes on in a playlist."""
     playlist = loaded.playlist
     if track.position is None:

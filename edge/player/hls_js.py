@@ -8,7 +8,7 @@ from edge.player.abr import Adaptation
 from edge.player.load_policy import FRAGMENT, PLAYLIST, is_temporary
 from edge.player.rules import Action, Failure, Rules, Step
 from edge.player.steering import Steering
-from edge.player.stream import Segment, Stream, Track
+from edge.player.stream import Segment, Stream, TrackPosition
 
 
 class HlsJs(Rules):
@@ -53,7 +53,7 @@ class HlsJs(Rules):
             return Step(Action.OTHER_BITRATE)
         return self._other_pathway() or (Step(Action.SKIP) if segment.can_skip else _retry_or_end(delay_s))
 
-    def on_segment(self, track: Track, segment: Segment) -> None:
+    def on_segment(self, track: TrackPosition, segment: Segment) -> None:
         """See `Rules`."""
         if track.kind != "a":
             self._segment_errors.pop(segment.kbps, None)

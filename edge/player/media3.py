@@ -13,7 +13,7 @@ from edge.player.penalties import Penalties
 from edge.player.requester import Request, Requester, Response
 from edge.player.rules import Action, Failure, Rules, Step
 from edge.player.steering import Steering
-from edge.player.stream import Pathway, PlaybackError, Presentation, Segment, Stream, Track
+from edge.player.stream import Pathway, PlaybackError, Presentation, Segment, Stream, TrackPosition
 
 _CAUSE_FALLBACK = frozenset(f"status {status}" for status in (403, 404, 410, 416, 500, 503))
 _AVOID_BITRATE_S = 60.0
@@ -47,7 +47,7 @@ class Media3(Rules):
         """See `Rules`. No segment is skipped."""
         return self._fall_back(failure) or _retry(failure, self._segment_errors)
 
-    def on_segment(self, track: Track, segment: Segment) -> None:  # noqa: ARG002
+    def on_segment(self, track: TrackPosition, segment: Segment) -> None:  # noqa: ARG002
         """See `Rules`."""
         del self._playlist_errors[track.kind], self._segment_errors[track.kind]
 
@@ -63,7 +63,7 @@ class Media3(Rules):
             return self._other_bitrate(failure.track) or self._other_pathway()
         return self._other_pathway() or self._other_bitrate(failure.track)
 
-    def _other_bitrate(self, track: Track) -> Step | None:
+    def _other_bitrate(self, track: TrackPosition) -> Step | None:
         now = time.monotonic()
         if track.kind != "a" and self._adaptation.switch_after_error(self.pathway, now, _AVOID_BITRATE_S):
             return Step(Action.OTHER_BITRATE)

@@ -8,7 +8,7 @@ from typing import ClassVar, NamedTuple
 from edge.player.abr import Adaptation
 from edge.player.load_policy import LoadPolicy
 from edge.player.steering import Steering
-from edge.player.stream import Pathway, Segment, Stream, Track
+from edge.player.stream import Pathway, Segment, Stream, TrackPosition
 
 
 class Action(Enum):
@@ -32,7 +32,7 @@ class Failure(NamedTuple):
     """An error of a track."""
 
     problem: str  # of a `RequestError`; empty if the fault is in what the server has sent
-    track: Track
+    track: TrackPosition
     buffer_s: float  # of that track
 
 
@@ -40,7 +40,7 @@ class Rules(ABC):
     """The rules of a kind of player, with what one viewer has learned about the stream at one URL."""
 
     policy: ClassVar[LoadPolicy | None]  # for all requests; None: each kind of request has its own
-    is_strict: ClassVar[bool]  # see `Track`
+    is_strict: ClassVar[bool]  # see `TrackPosition`
     follows_cmsd: ClassVar[bool]
     abandons_slow_segments: ClassVar[bool]
     # The order of requests in HLS: whether a segment is requested together with its initialization section and key,
@@ -68,7 +68,7 @@ class Rules(ABC):
         """The next step after a segment has failed."""
 
     @abstractmethod
-    def on_segment(self, track: Track, segment: Segment) -> None:
+    def on_segment(self, track: TrackPosition, segment: Segment) -> None:
         """Forget earlier errors, since a segment has come."""
 
     @abstractmethod

@@ -85,7 +85,7 @@ class Segment(NamedTuple):
 
 
 @dataclass(slots=True)
-class Track:
+class TrackPosition:
     """How far a viewer is in the video or the audio; it stays the same at another node.
 
     A position is a media sequence number in HLS, and a time in DASH.
@@ -116,16 +116,18 @@ class Stream(Protocol):
     is_live: bool
     updates: int  # times that the MPD or a playlist of the video was loaded
 
-    async def next_segment(self, track: Track, choose: Choice, other: Track | None) -> Segment:
+    async def next_segment(
+        self, track: TrackPosition, choose: Choice, other: TrackPosition | None
+    ) -> Segment:
         """Wait for the segment at a track's position, in the rendition that `choose` returns by then.
 
         A new track begins where `other` has begun. A stream that has ended begins again.
         """
 
-    async def refresh(self, track: Track) -> None:
+    async def refresh(self, track: TrackPosition) -> None:
         """Reload the playlist or the MPD of a live stream, while the track waits for a segment."""
 
-    def forget(self, track: Track) -> None:
+    def forget(self, track: TrackPosition) -> None:
         """Let a track change its rendition at once, even within a segment."""
 
 

@@ -41,7 +41,7 @@ from edge.player.stream import (
     Resource,
     Segment,
     Stream,
-    Track,
+    TrackPosition,
     resolve_url,
 )
 from edge.playlists.parse import HLS, Format, format_of
@@ -116,7 +116,7 @@ class Viewer:
         self._has_media = asyncio.Event()
         self.segments = 0
         self.stream: Stream | None = None
-        self.tracks: list[Track] = []
+        self.tracks: list[TrackPosition] = []
         self.playback: Playback | None = None
 
     @property
@@ -200,7 +200,7 @@ class Viewer:
         self._requester.lowest_kbps = rules.pathway.variants[0].kbps
         if not self.tracks:
             has_audio = rules.pathway.audio(0, self._profile.language)
-            self.tracks = [Track("v"), Track("a")] if has_audio else [Track("av")]
+            self.tracks = [TrackPosition("v"), TrackPosition("a")] if has_audio else [TrackPosition("av")]
             self.playback = Playback(tuple(track.kind for track in self.tracks))
         for track in self.tracks:
             track.is_strict = False  # until its next segment, for which it may have to wait or jump
@@ -264,7 +264,7 @@ class Viewer:
             request._replace(policy=self._profile.route_policy if request.kind == "route" else MANIFEST)
         )
 
-    async def _follow(self, source: _Source, track: Track) -> None:
+    async def _follow(self, source: _Source, track: TrackPosition) -> None:
         """Fetch the segments of a track one after another."""
         assert self.playback
         other = next((candidate for candidate in self.tracks if candidate is not track), None)
@@ -292,7 +292,7 @@ class Viewer:
                 source.rules.on_segment(track, segment)
                 self._adapt(source, track, segment)
 
-    async def _refresh(self, source: _Source, track: Track) -> None:
+    async def _refresh(self, source: _Source, track: TrackPosition) -> None:
         """Go on reloading the playlist while a segment takes long. Its errors reveal a lost server sooner."""
         while True:
             await asyncio.sleep(track.target_s)
@@ -303,7 +303,7 @@ class Viewer:
                 except PlaybackError as error:
                     await self._on_playlist_error(source, track, error)
 
-    async def _on_playlist_error(self, source: _Source, track: Track, error: PlaybackError) -> None:
+    async def _on_playlist_error(self, source: _Source, track: TrackPosition, error: PlaybackError) -> None:
         if isinstance(error, CappedError):
             self._counters.counts["capped"] += 1
             self._adaptation.on_capped(error.kbps, time.monotonic())
@@ -316,7 +316,7 @@ class Viewer:
         await self._take_step(source, track, step, error)
 
     async def _on_segment_error(
-        self, source: _Source, track: Track, segment: Segment, error: RequestError
+        self, source: _Source, track: TrackPosition, segment: Segment, error: RequestError
     ) -> None:
         if source.switched.is_set():
             return
@@ -326,12 +326,14 @@ class Viewer:
             track.position = segment.next_position
             track.skipped = track.skipped + 1
 
-    def _failure(self, track: Track, error: PlaybackError) -> Failure:
+    def _failure(self, track: TrackPosition, error: PlaybackError) -> Failure:
         assert self.playback
         problem = error.problem if isinstance(error, RequestError) else ""
         return Failure(problem, track, self.playback.ahead_s(track.kind, time.monotonic()))
 
-    async def _take_step(self, source: _Source, track: Track, step: Step, error: PlaybackError) -> None:
+    async def _take_step(
+        self, source: _Source, track: TrackPosition, step: Step, error: PlaybackError
+    ) -> None:
         if step.action is Action.FATAL or not self._profile.is_patient:
             raise error
         if step.action is Action.OTHER_BITRATE:
@@ -341,7 +343,7 @@ class Viewer:
             source.switched.set()
         await asyncio.sleep(step.delay_s)
 
-    def _adapt(self, source: _Source, track: Track, segment: Segment) -> None:
+    def _adapt(self, source: _Source, track: TrackPosition, segment: Segment) -> None:
         """Choose the bitrate again, after a segment."""
         assert self.playback
         if track.kind == "a":
@@ -354,14 +356,14 @@ class Viewer:
             self._counters.counts["capped"] += 1
         self._adaptation.update(pathway, self.playback.ahead_s(track.kind, now) / unit_s, now)
 
-    def _choose(self, source: _Source, track: Track) -> Rendition:
+    def _choose(self, source: _Source, track: TrackPosition) -> Rendition:
         pathway = source.rules.pathway
         index = self._adaptation.variant(pathway, time.monotonic())
         if track.kind == "a" and (audio := pathway.audio(index, self._profile.language)):
             return audio
         return pathway.variants[index]
 
-    async def _fetch_in_time(self, track: Track, segment: Segment) -> bool:
+    async def _fetch_in_time(self, track: TrackPosition, segment: Segment) -> bool:
         """Whether a segment was fetched. A higher bitrate is given up for the lowest before the buffer runs out."""
         assert self.playback
         limit_s = None
@@ -376,7 +378,7 @@ class Viewer:
             self._adaptation.on_too_slow(segment.kbps * track.target_s, limit_s)
             return False
 
-    async def _fetch(self, track: Track, segment: Segment) -> bool:
+    async def _fetch(self, track: TrackPosition, segment: Segment) -> bool:
         if segment.resource is None:
             return True
         expected = (_NOT_FOUND,) if segment.may_be_late else ()
@@ -417,7 +419,7 @@ class Viewer:
             if early:
                 await cancel_and_wait(early)
 
-    def _on_segment(self, track: Track, segment: Segment, now: float) -> None:
+    def _on_segment(self, track: TrackPosition, segment: Segment, now: float) -> None:
         assert self.playback
         had_begun = self.playback.began is not None
         track.position = segment.next_position

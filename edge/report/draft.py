@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 
 from edge.model import Member
 from edge.report.answers import Curves, Overview
-from edge.report.figures import Figures
+from edge.report.figures import SpanFigures
 from edge.report.open_record import NAMES_STORED
 from edge.report.presence import Presence
 from edge.report.records import Event, NameOf, Span
@@ -33,7 +33,7 @@ class Draft:
         self._end_s = min(span.end_s, now_s)
         self._members = members
         self._presence = Presence()
-        self.figures = Figures(span, name_of, self._presence.has_recorded)
+        self.figures = SpanFigures(span, name_of, self._presence.has_recorded)
         self.answered: set[str] = set()
         # Why figures of a member would be missing, by how far it has answered.
         self._reasons: dict[str, Reason] = {member.name: "no_answer" for member in members}

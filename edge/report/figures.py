@@ -47,7 +47,7 @@ _ZONE = "zone"  # a group of viewers
 
 
 @dataclass(eq=False, repr=False)
-class Figures:
+class SpanFigures:
     """The figures of a span. Add the totals of all nodes, choose the streams, and add the curves."""
 
     span: Span  # of the report

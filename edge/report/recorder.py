@@ -20,8 +20,8 @@ from edge.report.file import ReportFile
 from edge.report.orders import OrderWatch
 from edge.report.pacing import paced
 from edge.report.records import BLOCK_S, SENT, TOTAL, VIEWERS, Event
-from edge.report.sampler import Sampler
-from edge.report.store import RecordStore, Sample
+from edge.report.sampler import NodeSampler
+from edge.report.store import NodeSample, RecordStore
 from edge.state.viewers.usage import Usage
 
 SAMPLE_EVERY_S = 1.0
@@ -43,10 +43,10 @@ class Recorder:
         self.store = RecordStore(config.node.name, file, serving.cache.streams.name_of)
         self._gossip = gossip
         self._census = serving.census
-        self._sampler = Sampler(gossip, serving, schedule)
+        self._sampler = NodeSampler(gossip, serving, schedule)
         self._orders = OrderWatch(gossip, events, self._queue_event)
         self._thread = Workers("edge-records", 1, _JOBS_MAX)
-        self._samples = deque[Sample]()  # the thread takes them
+        self._samples = deque[NodeSample]()  # the thread takes them
         self._events = deque[Event]()
         self._has_sampled = asyncio.Event()
         self._write_at = 0.0
@@ -66,7 +66,7 @@ class Recorder:
         watched_s = {stream: length_s * viewers for stream, viewers in usage.viewers.items()}
         totals = {VIEWERS: sum(watched_s.values()), SENT: sum(usage.sent_bytes.values())}
         self._queue_sample(
-            Sample(
+            NodeSample(
                 usage.end_s - length_s,
                 usage.end_s,
                 {TOTAL: totals, VIEWERS: watched_s, SENT: dict(usage.sent_bytes)},
@@ -129,7 +129,7 @@ class Recorder:
         self._queue_sample(self._sampler.take())
         self._orders.check_purges()
 
-    def _queue_sample(self, sample: Sample) -> None:
+    def _queue_sample(self, sample: NodeSample) -> None:
         if any(any(amounts.values()) for amounts in sample.amounts.values()):
             self._write_at = 0.0
         if len(self._samples) < SAMPLES_WAITING_MAX:

@@ -24,10 +24,10 @@ from edge.report.records import (
     Scheduled,
     Sighting,
 )
-from edge.report.store import Sample
+from edge.report.store import NodeSample
 
 
-class Sampler:
+class NodeSampler:
     """Takes samples of one node, about once a second."""
 
     def __init__(self, gossip: GossipNode, serving: Serving, schedule: Schedule) -> None:
@@ -39,7 +39,7 @@ class Sampler:
         self._cdn_sessions = Counter[str]()
         self._last_alive: dict[str, tuple[int, float]] = {}  # by member: its generation, and when
 
-    def take(self) -> Sample:
+    def take(self) -> NodeSample:
         """What has happened since the last call."""
         now = time.monotonic()
         wall_s = self._gossip.wall_s(now)
@@ -57,13 +57,15 @@ class Sampler:
             event.name: Scheduled((event.at_ms or 0) / 1000, event.ends_ms / 1000, wall_s)
             for event in self._schedule.near(0)
         }
-        return Sample(wall_s - length_s, wall_s, amounts, list(self._sightings(wall_s)), scheduled)
+        return NodeSample(wall_s - length_s, wall_s, amounts, list(self._sightings(wall_s)), scheduled)
 
-    def departure(self, node: str) -> Sample:
+    def departure(self, node: str) -> NodeSample:
         """A member leaves. It may be back before the next sample."""
         wall_s = self._gossip.wall_s(time.monotonic())
         known = self._last_alive.get(node)
-        return Sample(wall_s, wall_s, {}, [Sighting(node, known[0], LEFT, wall_s, wall_s)] if known else [])
+        return NodeSample(
+            wall_s, wall_s, {}, [Sighting(node, known[0], LEFT, wall_s, wall_s)] if known else []
+        )
 
     def _new_origin_bytes(self) -> float:
         before = self._origin_bytes

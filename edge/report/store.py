@@ -25,7 +25,7 @@ MEMORY_MAX_BYTES = 8 * 1024 * 1024  # of records that are not in the file
 _OPEN_MAX = 2  # corrections may reach into the block before
 
 
-class Sample(NamedTuple):
+class NodeSample(NamedTuple):
     """What a node has counted and seen in some seconds."""
 
     start_s: float
@@ -51,7 +51,7 @@ class RecordStore:
         self.errors = 0
         self.dropped = Counter(dict.fromkeys(("sample", "event", "sighting", "record"), 0))
 
-    def add(self, item: Sample | Event) -> None:
+    def add(self, item: NodeSample | Event) -> None:
         """Add to the records of its time. The amounts of a sample are spread evenly over its steps."""
         if isinstance(item, Event):
             self._record(int(item.at_s // BLOCK_S)).add_event(item)

@@ -22,7 +22,7 @@ from opentelemetry.trace import (
 from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 from prometheus_client.core import Metric
 
-from edge.cache.backend import Purges
+from edge.cache.backend import PurgeBackend
 from edge.cache.upstream.fetch import CdnLoop
 from edge.config import Config
 from edge.decide.routing.query import RouteAnswer
@@ -117,7 +117,7 @@ class Tracing(Observer):
                 }
             )
 
-    def wrap_purges(self, backend: Purges) -> Purges:
+    def wrap_purges(self, backend: PurgeBackend) -> PurgeBackend:
         """Create a span for each purge."""
         return TracedPurges(backend, self._sender, self._config.node)
 

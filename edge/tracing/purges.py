@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from opentelemetry.context import Context
 from opentelemetry.trace import Link, NonRecordingSpan, Span, get_current_span, set_span_in_context
 
-from edge.cache.backend import Purges
+from edge.cache.backend import PurgeBackend
 from edge.cache.purge import Purge
 from edge.config import NodeConfig
 from edge.tracing.exporter import SpanSender
@@ -22,7 +22,7 @@ _FIRST_WITHIN_S = 5.0  # the node that received the order carries it out sooner;
 class TracedPurges:
     """Creates a span for each purge."""
 
-    backend: Purges  # carries out the purges
+    backend: PurgeBackend  # carries out the purges
     sender: SpanSender  # of the spans
     node: NodeConfig  # this node
 

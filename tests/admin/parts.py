@@ -7,7 +7,7 @@ from functools import partial
 
 from cache.fake_origin import create_cache
 from edge.admin.app import AdminSources
-from edge.admin.auth import Authorizer
+from edge.admin.auth import AdminAuthorizer
 from edge.admin.play import PlayRelay
 from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
@@ -67,7 +67,7 @@ def authorizer(token="", **settings):
     with tempfile.NamedTemporaryFile("w", suffix=".token") as file:
         file.write(token)
         file.flush()
-        return Authorizer(AdminConfig(token_file=file.name if token else "", **settings))
+        return AdminAuthorizer(AdminConfig(token_file=file.name if token else "", **settings))
 
 
 def durable_events(bench=None):

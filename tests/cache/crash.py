@@ -24,7 +24,7 @@ from dataclasses import replace
 from functools import partial
 
 from edge.cache.counters import CacheCounters
-from edge.cache.disk.entry import Entry
+from edge.cache.disk.entry import DiskEntry
 from edge.cache.disk.tier import DiskTier
 from edge.cache.purge import Purge, matches
 from edge.cache.settings import CacheSettings
@@ -94,7 +94,7 @@ def report_written_files(say: int) -> None:
     """Report when a file is complete."""
     real = DiskTier._on_written
 
-    def written(self: DiskTier, key: str, entry: Entry, error: OSError | None) -> None:
+    def written(self: DiskTier, key: str, entry: DiskEntry, error: OSError | None) -> None:
         if entry.pending and error is None:
             version = bytes(entry.pending.body).split()[1].decode()  # type: ignore[arg-type]
             os.write(say, f"done {key} {version}\n".encode())

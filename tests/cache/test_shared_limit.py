@@ -6,14 +6,14 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edge.cache.shared_limit import Claim, Priority, SharedLimit
+from edge.cache.shared_limit import FillClaim, Priority, SharedLimit
 
 LIVE, RECORDING, PREFETCH = Priority
 
 
 def take_all(limit, service, priority):
     """Take single units while they fit, and return their holders."""
-    holders, claim = [], Claim(service, priority)
+    holders, claim = [], FillClaim(service, priority)
     while limit.has_space(claim):
         holders.append(object())
         limit.count(holders[-1], claim)
@@ -55,14 +55,14 @@ def test_recordings_of_many_services_leave_room_for_live_fills():
 
 @pytest.mark.parametrize(("size", "has_space"), [(0, False), (1, True)])
 def test_an_amount_above_the_limit_fits_alone_unless_the_limit_is_zero(size, has_space):
-    assert SharedLimit(size).has_space(Claim("a"), 5) == has_space
+    assert SharedLimit(size).has_space(FillClaim("a"), 5) == has_space
 
 
 async def test_waits_end_by_priority_and_then_by_age():
     limit, order = SharedLimit(1), []
-    limit.count("first", Claim("a"))
+    limit.count("first", FillClaim("a"))
     priorities = {"prefetch": PREFETCH, "film": RECORDING, "joined": PREFETCH, "live": LIVE, "live 2": LIVE}
-    claims = {name: Claim("a", priority) for name, priority in priorities.items()}
+    claims = {name: FillClaim("a", priority) for name, priority in priorities.items()}
     tasks = [await waiting(limit, name, claim) for name, claim in claims.items()]
     claims["joined"].raise_to(LIVE)
     for _ in claims:
@@ -74,10 +74,10 @@ async def test_waits_end_by_priority_and_then_by_age():
 
 async def test_small_recordings_do_not_overtake_a_live_fill_of_their_service():
     limit = SharedLimit(100)
-    limit.count("first", Claim("a"), 50)
-    live = await waiting(limit, "live", Claim("a", LIVE), 50)
-    assert limit.has_space(Claim("b"))
-    film = await waiting(limit, "film", Claim("a"))
+    limit.count("first", FillClaim("a"), 50)
+    live = await waiting(limit, "live", FillClaim("a", LIVE), 50)
+    assert limit.has_space(FillClaim("b"))
+    film = await waiting(limit, "film", FillClaim("a"))
     live.cancel()
     await film
     assert limit.used == 51
@@ -86,11 +86,11 @@ async def test_small_recordings_do_not_overtake_a_live_fill_of_their_service():
 @pytest.mark.parametrize("is_granted_first", [False, True])
 async def test_a_cancelled_wait_keeps_nothing(is_granted_first):
     limit = SharedLimit(1)
-    limit.count("first", Claim("a"))
-    task = await waiting(limit, "second", Claim("a"))
+    limit.count("first", FillClaim("a"))
+    task = await waiting(limit, "second", FillClaim("a"))
     if is_granted_first:
         limit.release("first")
     task.cancel()
     limit.release("first")
     await asyncio.wait([task])
-    assert (limit.used, limit.has_space(Claim("a", PREFETCH))) == (0, True)
+    assert (limit.used, limit.has_space(FillClaim("a", PREFETCH))) == (0, True)

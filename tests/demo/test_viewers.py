@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from demo.stream_server import StreamServer
 from edge.demo.audience import assign_zones, run_viewers
 from edge.demo.cluster import status_line
-from edge.demo.viewers import Viewer, ViewerContext, ViewerCounts, ViewerSettings
+from edge.demo.viewers import DemoViewer, ViewerContext, ViewerSettings, ViewerTotals
 from edge.model import Address, ConfigError
 from edge.player.stream import PlaybackError
 from wait import until
@@ -203,9 +203,9 @@ async def test_a_viewer_leaves_although_its_player_fails_at_that_moment(monkeypa
 
     monkeypatch.setattr("edge.demo.viewers.player.Viewer.play", fail_when_cancelled)
     context = ViewerContext(
-        ViewerSettings(nodes=(("pune", "http://127.0.0.1:1"),), viewers=1), http, ViewerCounts()
+        ViewerSettings(nodes=(("pune", "http://127.0.0.1:1"),), viewers=1), http, ViewerTotals()
     )
-    watching = asyncio.create_task(Viewer("pune", context, random.Random(1)).run())
+    watching = asyncio.create_task(DemoViewer("pune", context, random.Random(1)).run())
     await until(lambda: starts)
     watching.cancel()
     with pytest.raises(asyncio.CancelledError):

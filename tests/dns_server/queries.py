@@ -11,7 +11,7 @@ from edge.decide.viewers.sites import Sites
 from edge.dns.clients import packed
 from edge.dns.http3 import http3_endpoints
 from edge.dns.records import static_records
-from edge.dns.responder import Responder, Snapshot
+from edge.dns.responder import DnsSnapshot, Responder
 from edge.public.viewers.geo import Locator
 
 DOMAIN = "cdn.example.com"
@@ -56,7 +56,7 @@ class Server:
         cluster, sites = view(*nodes), Sites.of(one.member for one in nodes)
         zones, names = sum_zones(cluster, 1.0), host_names(cluster, DOMAIN)
         static = static_records(CONFIG, records)
-        self.responder.update(Snapshot(zones, names, sites, static, http3_endpoints(cluster), reroutes))
+        self.responder.update(DnsSnapshot(zones, names, sites, static, http3_endpoints(cluster), reroutes))
 
     def send(self, data, resolver="198.51.100.1", **transport):
         return self.responder.respond(data, packed(resolver), **transport)

@@ -7,7 +7,7 @@ import pytest
 from aiohttp import web
 
 from doctor.streams import MPD, faults, findings, has, only_fault
-from edge.doctor.dash import Mpd
+from edge.doctor.dash import FetchedMpd
 from edge.doctor.examine import ASK_MAX_S, PLAY_MAX_S
 from edge.doctor.hls import Playlist
 from edge.doctor.stream import Media
@@ -130,13 +130,15 @@ def test_hls_with_byte_ranges_and_variables():
 def test_forms_of_mpds(root, inside, newest):
     group = f"<AdaptationSet><Representation>{inside}</Representation></AdaptationSet>"
     text = f"<MPD {root}><Period>{group}</Period></MPD>"
-    assert Mpd(f"{BASE}/a.mpd", text.encode(), 101).tracks()[0].first_played == newest
+    assert FetchedMpd(f"{BASE}/a.mpd", text.encode(), 101).tracks()[0].first_played == newest
 
 
 @pytest.mark.parametrize("start", ["PT1728000000S", "P0Y0M20000DT0H0M0.000S", "P20000D", "P20000DT.0S"])
 def test_period_that_begins_decades_after_the_stream(start):
     text = MPD.format(root=LIVE, template='media="$Number$" duration="10">').replace("PT0S", start)
-    assert Mpd(f"{BASE}/a.mpd", text.encode(), 1_728_000_050).tracks()[0].first_played == Media(f"{BASE}/48")
+    assert FetchedMpd(f"{BASE}/a.mpd", text.encode(), 1_728_000_050).tracks()[0].first_played == Media(
+        f"{BASE}/48"
+    )
 
 
 def test_subtitles_and_sound_alone_are_played_after_the_variants():

@@ -2,7 +2,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edge.gossip.broadcast import Broadcasts, Queue, Selection, retransmit_limit
+from edge.gossip.broadcast import Broadcasts, Queue, TakenUpdates, retransmit_limit
 
 SIZES = st.lists(st.integers(1, 400), max_size=30)
 
@@ -26,7 +26,7 @@ def keys(queue):
 
 def send_next(queue):
     key, encoded = queue.records()[0]
-    selection = Selection()
+    selection = TakenUpdates()
     queue.take(len(encoded) + 1, selection)
     for _, sends, batch in selection.batches:
         queue.mark_sent(sends, batch)

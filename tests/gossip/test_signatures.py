@@ -6,7 +6,7 @@ import pytest
 from msgspec import structs
 
 from edge.gossip.trust.reputation import Fault
-from edge.gossip.trust.signatures import FAILURES_MAX, PIN_S, Refusal, Signing
+from edge.gossip.trust.signatures import FAILURES_MAX, PIN_S, RecordRefusal, Signing
 from edge.model import KEY_BYTES, SIGNATURE_BYTES, Address, Status
 from edge.wire.messages import Ack, Announce, Claim, Ping, RecordRequest
 from edge.wire.signatures import Signer, has_valid_signature
@@ -55,14 +55,14 @@ FORGED = structs.replace(OWNER, incarnation=newer(), public=OTHER_URL)
 @pytest.mark.parametrize(
     ("forged", "reason"),
     [
-        (FORGED, Refusal.INVALID),
-        (structs.replace(FORGED, proof=b""), Refusal.MISSING),
-        (signed(FORGED, "3"), Refusal.OTHER_KEY),
-        (structs.replace(FORGED, status=Status.LEFT), Refusal.INVALID),
-        (structs.replace(OWNER, status=Status.LEFT), Refusal.INVALID),
-        (structs.replace(OWNER, incarnation=newer(), status=Status.SUSPECT), Refusal.INVALID),
-        (structs.replace(OWNER, status=Status.UNREACHABLE, zone="elsewhere"), Refusal.INVALID),
-        (structs.replace(OWNER, status=Status.LEFT, proof=OWNER.proof[:-1]), Refusal.INVALID),
+        (FORGED, RecordRefusal.INVALID),
+        (structs.replace(FORGED, proof=b""), RecordRefusal.MISSING),
+        (signed(FORGED, "3"), RecordRefusal.OTHER_KEY),
+        (structs.replace(FORGED, status=Status.LEFT), RecordRefusal.INVALID),
+        (structs.replace(OWNER, status=Status.LEFT), RecordRefusal.INVALID),
+        (structs.replace(OWNER, incarnation=newer(), status=Status.SUSPECT), RecordRefusal.INVALID),
+        (structs.replace(OWNER, status=Status.UNREACHABLE, zone="elsewhere"), RecordRefusal.INVALID),
+        (structs.replace(OWNER, status=Status.LEFT, proof=OWNER.proof[:-1]), RecordRefusal.INVALID),
     ],
 )
 def test_forged_record_is_refused_and_its_sender_blamed(forged, reason):
@@ -140,13 +140,16 @@ def test_number_of_failed_verifications_is_limited_for_each_sender():
     forged = [structs.replace(FORGED, incarnation=newer(number)) for number in range(1, 30)]
     bench.receive(*map(Announce, forged), source=LIAR.address)
     refused = bench.node.signatures.refused
-    assert (refused[Refusal.INVALID], refused[Refusal.NOT_CHECKED]) == (FAILURES_MAX, 29 - FAILURES_MAX)
+    assert (refused[RecordRefusal.INVALID], refused[RecordRefusal.NOT_CHECKED]) == (
+        FAILURES_MAX,
+        29 - FAILURES_MAX,
+    )
     assert bench.node.trust.faults[Fault.FORGED] == 1
     genuine = signed(structs.replace(OWNER, incarnation=newer()))
     bench.receive(Announce(genuine), source=OWNER.address)
     assert known_record(bench) == genuine
     bench.receive(Announce(forged[-1]), source=LIAR.address, now=2.1)
-    assert refused[Refusal.INVALID] == FAILURES_MAX + 1
+    assert refused[RecordRefusal.INVALID] == FAILURES_MAX + 1
 
 
 def test_senders_that_do_not_sign_are_not_blamed_for_forwarding():
@@ -155,7 +158,7 @@ def test_senders_that_do_not_sign_are_not_blamed_for_forwarding():
     bench.receive(Announce(unsigned))
     bench.receive(Announce(FORGED), source=unsigned.address)
     bench.receive(Announce(FORGED), source=Address("10.0.0.99", 7700))
-    assert bench.node.signatures.refused[Refusal.INVALID] == 2
+    assert bench.node.signatures.refused[RecordRefusal.INVALID] == 2
     assert bench.node.trust.faults[Fault.FORGED] == 0
 
 
@@ -207,7 +210,7 @@ def test_unsigned_seed_is_not_listed_but_connects_the_others():
         network.start(member(name), SEED, signing=signing(name, "require"))
     network.run_until(lambda: all(len(network.nodes[name].view().alive) == 3 for name in ("2", "3", "4")))
     assert network.status("1", at="2") is None
-    assert network.nodes["2"].signatures.refused[Refusal.UNSIGNED]
+    assert network.nodes["2"].signatures.refused[RecordRefusal.UNSIGNED]
 
 
 def test_refutation_and_leave_are_signed_and_free_the_name():

@@ -12,7 +12,7 @@ import time
 import aiohttp
 import orjson
 
-from edge.demo.viewers import Viewer, ViewerContext, ViewerCounts, ViewerSettings
+from edge.demo.viewers import DemoViewer, ViewerContext, ViewerSettings, ViewerTotals
 
 COUNTS_EVERY_S = 1.0
 _ARRIVE_S = 2.0
@@ -62,7 +62,7 @@ async def watch(zone, number, settings, counts):
     }
     traces = [trace_requests(number)]
     async with aiohttp.ClientSession(headers=headers, timeout=_TIMEOUT, trace_configs=traces) as http:
-        await Viewer(zone, ViewerContext(settings, http, counts), rng).run()
+        await DemoViewer(zone, ViewerContext(settings, http, counts), rng).run()
 
 
 async def print_counts(counts):
@@ -74,7 +74,7 @@ async def print_counts(counts):
 async def main(zone, viewers, *nodes):
     """Run the viewers until standard input ends; an exception in a viewer ends the program."""
     urls = tuple(tuple(node.split("=", 1)) for node in nodes)
-    settings, counts = ViewerSettings(nodes=urls, viewers=int(viewers)), ViewerCounts()
+    settings, counts = ViewerSettings(nodes=urls, viewers=int(viewers)), ViewerTotals()
     async with asyncio.TaskGroup() as group:
         tasks = [
             group.create_task(watch(zone, number, settings, counts)) for number in range(settings.viewers)

@@ -20,7 +20,7 @@ from edge.nginx.backend import NginxBackend
 from edge.nginx.config import render
 from edge.nginx.launch import nginx_version
 from edge.nginx.modules import for_build
-from edge.nginx.workers.worker import Files, Worker, run_worker
+from edge.nginx.workers.worker import Worker, WorkerFiles, run_worker
 from http_client import Viewer
 from loadtest.load.nodes.program import flags_of
 from public.signing.signer import HOST
@@ -161,7 +161,7 @@ class RecordedWorker(Worker):
 @asynccontextmanager
 async def worker_task(_module, files):
     """In place of `child_process`: the same worker with the same sockets, as a task."""
-    task = asyncio.create_task(run_worker(Files.of([*map(os.dup, files)]), is_process=False))
+    task = asyncio.create_task(run_worker(WorkerFiles.of([*map(os.dup, files)]), is_process=False))
     try:
         yield os.getpid()
     finally:

@@ -11,7 +11,7 @@ from edge.config import RoutingConfig
 from edge.config.services import QueryRule
 from edge.http.keys import BadTargetError, normal_path, object_target
 from edge.http.services import ServiceIndex
-from edge.nginx.keys import Fill, cache_file_name, is_unambiguous, nginx_key, node_key, query_patterns
+from edge.nginx.keys import NginxFill, cache_file_name, is_unambiguous, nginx_key, node_key, query_patterns
 from edge.nginx.shared_folder import SharedFolder
 from edge.public.parser import RequestParser
 from edge.public.viewers.proxies import Proxies
@@ -108,7 +108,7 @@ def test_name_and_path_of_a_cache_file():
 )
 def test_what_nginx_would_store(value, path, expected):
     request = RequestParser(ServiceIndex(), Proxies(RoutingConfig())).parse_head("GET", path, "", {})
-    assert Fill.parse(value, request) == Fill(*expected)
+    assert NginxFill.parse(value, request) == NginxFill(*expected)
 
 
 @pytest.mark.parametrize("given", [b"", b"/x", b"/x|1|2", b"x|||", b"/../x|||", b"/x|5||", b"/\nx|||"])

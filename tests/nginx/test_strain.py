@@ -12,7 +12,7 @@ import pytest
 from edge.config.sizing import NginxSizing
 from edge.decide.overload.judge import Strain
 from edge.net.machine import cores_limit
-from edge.net.processor import ProcessorMeter, Usage, read_processes
+from edge.net.processor import ProcessorMeter, ProcessorUsage, read_processes
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.strain import StrainMeter
 from needs import needs
@@ -24,7 +24,7 @@ from wait import until
 def meter_of(folder):
     status = SimpleNamespace(sizing=NginxSizing(2, 1, 9, 9), delay_s=0.0, lacks_connections=False)
     meter = StrainMeter(SharedFolder(folder), status, SimpleNamespace(pids={}, reports={}))
-    meter._own.update = lambda _: Usage()  # this process is that of the tests
+    meter._own.update = lambda _: ProcessorUsage()  # this process is that of the tests
     return meter
 
 

@@ -7,7 +7,7 @@ import pytest
 from click.testing import CliRunner
 
 from edge.cli import keygen as module
-from edge.gossip.trust.signatures import Refusal
+from edge.gossip.trust.signatures import RecordRefusal
 from edge.model import ConfigError, Status
 from edge.node import contact
 from edge.node.identity import create_identity_file, read_key_file
@@ -64,7 +64,7 @@ async def test_process_with_a_name_but_another_key_is_refused(running, tmp_path)
     key = known(pune, "kochi")
     impostor = await Running.start(running, "kochi", **signing(tmp_path, "impostor", **usual))
     others = (pune, delhi, kochi)  # it joins through one of them
-    await until(lambda: any(one.gossip.signatures.refused[Refusal.OTHER_KEY] for one in others))
+    await until(lambda: any(one.gossip.signatures.refused[RecordRefusal.OTHER_KEY] for one in others))
     await until(lambda: any(one.kind == "refused" for one in impostor._history))
     assert known(pune, "kochi") == known(delhi, "kochi") == key
     assert not kochi.gossip.conflict

@@ -12,7 +12,7 @@ import pytest
 from edge.player.dash import DashStream
 from edge.player.hls import open_hls
 from edge.player.requester import Response
-from edge.player.stream import PlaybackError, Track
+from edge.player.stream import PlaybackError, TrackPosition
 
 MAIN = b"""#EXTM3U
 #EXT-X-DEFINE:NAME="a",VALUE="b"
@@ -60,7 +60,7 @@ async def play(first, second):
     requester = MockRequester(second)
     response = await MockRequester(first).send(None)
     stream = DashStream(requester, response, 0) if first.startswith(b"<") else open_hls(requester, response)
-    track, variant = Track("v"), stream.presentation.pathways[stream.presentation.first].variants[0]
+    track, variant = TrackPosition("v"), stream.presentation.pathways[stream.presentation.first].variants[0]
     for _ in range(2):
         async with asyncio.timeout(0):  # only what needs no waiting
             segment = await stream.next_segment(track, lambda: variant, None)

@@ -8,7 +8,7 @@ import pytest
 from edge.report.answers import read_overview
 from edge.report.file import ReportFile
 from edge.report.records import BLOCK_S, SENT, TOTAL, Event, Row, Span
-from edge.report.store import RecordStore, Sample
+from edge.report.store import NodeSample, RecordStore
 
 DAY = Span(0, 86_400)
 
@@ -26,7 +26,7 @@ def store_of(file):
 def send(store, blocks):
     """One byte in each block."""
     for block in blocks:
-        store.add(Sample(block * BLOCK_S, block * BLOCK_S + 1, {TOTAL: {SENT: 1}}))
+        store.add(NodeSample(block * BLOCK_S, block * BLOCK_S + 1, {TOTAL: {SENT: 1}}))
         store.write()
 
 

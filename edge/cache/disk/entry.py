@@ -18,7 +18,7 @@ from edge.playlists.parse import format_of
 _NEVER = float("inf")
 
 
-class Entry(Struct, eq=False, gc=False):
+class DiskEntry(Struct, eq=False, gc=False):
     """A response that is on disk or will be."""
 
     serial: int  # number of its file
@@ -35,7 +35,7 @@ class Entry(Struct, eq=False, gc=False):
             self.pending.expire(now)
 
 
-class EntryIndex(IndexedStore[Entry]):
+class EntryIndex(IndexedStore[DiskEntry]):
     """The responses on disk. Eviction works as in memory.
 
     `on_left` removes the file of an entry, and `on_stale` marks it after a soft purge.
@@ -44,18 +44,18 @@ class EntryIndex(IndexedStore[Entry]):
     def __init__(
         self,
         settings: CacheSettings,
-        on_left: Callable[[str, Entry], None],
-        on_stale: Callable[[Entry], None],
+        on_left: Callable[[str, DiskEntry], None],
+        on_stale: Callable[[DiskEntry], None],
     ) -> None:
         super().__init__(settings.disk_max_bytes, settings.disk_objects_max, settings.purge_slice)
         self._on_left = on_left
         self._on_stale = on_stale
 
-    def _on_removed(self, key: str, value: Entry) -> None:
+    def _on_removed(self, key: str, value: DiskEntry) -> None:
         super()._on_removed(key, value)
         self._on_left(key, value)
 
-    def _expire(self, value: Entry, now: float) -> None:
+    def _expire(self, value: DiskEntry, now: float) -> None:
         if now < value.stale_from:
             value.expire(now)
             self._on_stale(value)

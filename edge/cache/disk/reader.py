@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 from edge.cache.counters import CacheCounters
 from edge.cache.disk.body import FileBody
-from edge.cache.disk.entry import Clocks, Entry, EntryIndex, to_stored_response
+from edge.cache.disk.entry import Clocks, DiskEntry, EntryIndex, to_stored_response
 from edge.cache.disk.files import Files, ObjectHeader
 from edge.cache.disk.health import DiskHealth
 from edge.cache.disk.layout import DamagedError
@@ -80,7 +80,7 @@ class Reader:
         self._open.clear()
         self._workers.close()
 
-    async def _read_once(self, key: str, entry: Entry) -> StoredResponse | None:
+    async def _read_once(self, key: str, entry: DiskEntry) -> StoredResponse | None:
         """Start reading a file, or wait for a read in progress."""
         task = self._reads.get(entry.serial)
         if task is None:
@@ -91,7 +91,7 @@ class Reader:
         await asyncio.wait((task,))
         return None if task.cancelled() else task.result()
 
-    async def _read(self, key: str, entry: Entry) -> StoredResponse | None:
+    async def _read(self, key: str, entry: DiskEntry) -> StoredResponse | None:
         content = await self._read_file(key, entry)
         if content is None or self.index.peek(key) is not entry:
             return None
@@ -107,7 +107,7 @@ class Reader:
             self.context.promote(response)
         return response
 
-    async def _read_file(self, key: str, entry: Entry) -> tuple[ObjectHeader, bytes | FileBody] | None:
+    async def _read_file(self, key: str, entry: DiskEntry) -> tuple[ObjectHeader, bytes | FileBody] | None:
         """The contents of a file. Errors are counted, and the entry of a damaged file is removed."""
         context = self.context
         settings = self.context.settings
@@ -130,7 +130,7 @@ class Reader:
                 self.index.drop(key)
         return None
 
-    def _on_damaged(self, key: str, entry: Entry) -> None:
+    def _on_damaged(self, key: str, entry: DiskEntry) -> None:
         if self.index.peek(key) is entry:  # otherwise the file was removed on purpose
             self.context.counters.disk_errors["damaged"] += 1
             self.index.drop(key)

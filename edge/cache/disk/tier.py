@@ -21,7 +21,7 @@ from functools import partial
 from pathlib import Path
 
 from edge.cache.disk.body import FileBody
-from edge.cache.disk.entry import Clocks, Entry, EntryIndex, to_meta
+from edge.cache.disk.entry import Clocks, DiskEntry, EntryIndex, to_meta
 from edge.cache.disk.files import Files, ObjectHeader
 from edge.cache.disk.journal import REMOVED, PurgeTable, Record
 from edge.cache.disk.layout import encode_meta, size_on_disk
@@ -136,7 +136,7 @@ class DiskTier:
         except ValueError:
             reason = "unwritable"
             meta = b""
-        entry = Entry(self._serial + 1, response.tags, len(response.body), pending=response)
+        entry = DiskEntry(self._serial + 1, response.tags, len(response.body), pending=response)
         if not reason and not self.index.put(
             response.key, entry, size_on_disk(len(meta), len(response.body))
         ):
@@ -172,7 +172,7 @@ class DiskTier:
             return "paused"
         return "backlog" if self._writer.backlog_full else ""
 
-    def _on_written(self, key: str, entry: Entry, error: OSError | None) -> None:
+    def _on_written(self, key: str, entry: DiskEntry, error: OSError | None) -> None:
         entry.pending = None
         if error is None:
             self._counters.disk_written += 1
@@ -193,11 +193,11 @@ class DiskTier:
         limit_min = int(_LIMIT_MIN * self._settings.disk_max_bytes)
         self.index.limit(min(self.index.bytes_max, max(limit, limit_min)))
 
-    def _on_left(self, key: str, entry: Entry) -> None:
+    def _on_left(self, key: str, entry: DiskEntry) -> None:
         self._reader.forget(key)
         self._writer.remove(entry.serial)
 
-    def _on_stale(self, entry: Entry) -> None:
+    def _on_stale(self, entry: DiskEntry) -> None:
         self._writer.add(Job(entry.serial, stale_from=self._clocks.to_wall(entry.stale_from)))
 
     async def _flush_purges(self) -> bool:
@@ -262,7 +262,7 @@ class DiskTier:
             self._writer.remove(serial)
             return
         entry_stale_from = self._clocks.to_cache(min(stale_from, header.stale_from))
-        entry = Entry(serial, meta.tags, header.body_bytes, entry_stale_from)
+        entry = DiskEntry(serial, meta.tags, header.body_bytes, entry_stale_from)
         if not self.index.restore(meta.key, entry, header.size_bytes):
             self._writer.remove(serial)
             return

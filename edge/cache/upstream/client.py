@@ -23,7 +23,7 @@ from yarl import URL
 
 from edge.cache.lifetime import is_playlist
 from edge.cache.settings import PATIENT_S, CacheSettings
-from edge.cache.shared_limit import Claim, SharedLimit
+from edge.cache.shared_limit import FillClaim, SharedLimit
 from edge.cache.upstream.dns import CachingResolver, FollowingConnector
 from edge.cache.upstream.fetch import Failure, Fetch, UpstreamError, UpstreamResponse
 from edge.http.body import LARGE_BYTES, ArrivingBody
@@ -140,7 +140,7 @@ class UpstreamClient:
         holder = object()
         if (slots := self._slots.get(place := (service, url.raw_authority))) is None:
             slots = self._slots[place] = SharedLimit(self.settings.connections_max, is_of_one_service=True)
-        await slots.take(holder, fetch.claim or Claim(service))
+        await slots.take(holder, fetch.claim or FillClaim(service))
         release.callback(slots.release, holder)
 
     async def _receive(

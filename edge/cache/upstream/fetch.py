@@ -10,7 +10,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 from multidict import CIMultiDict
 
-from edge.cache.shared_limit import Claim
+from edge.cache.shared_limit import FillClaim
 from edge.http.body import ArrivingBody, LargeBody
 from edge.http.keys import CacheKey
 from edge.http.request import Forwarded
@@ -199,7 +199,7 @@ class Fetch(Struct, frozen=True):
     deadline: float = math.inf  # the event loop's time until which a response has to begin, with all attempts
     is_prefetch: bool = False  # no viewer has asked for the object yet
     is_probe: bool = False  # it tells whether an origin works at all
-    claim: Claim | None = None  # that of its fill; None: it is part of no fill
+    claim: FillClaim | None = None  # that of its fill; None: it is part of no fill
     reload_s: float = math.inf  # how long it usually takes if it is a blocking reload
     source: Source = NO_SOURCE
     stale: StoredResponse | None = None  # the version that the conditions in `fields` are about

@@ -32,7 +32,7 @@ class MatchController:
     def __post_init__(self) -> None:
         self._prefetched = 0
         self._degraded: tuple[str, ...] = ()
-        self._before = Figures()
+        self._before = MatchFigures()
         # To be announced: name and Unix time.
         self._crowds = asyncio.Queue[tuple[str, float]]()
         self._task: asyncio.Task[None] | None = None
@@ -71,9 +71,9 @@ class MatchController:
         if moment.crowd:
             self._crowds.put_nowait((moment.crowd, time.time() + moment.crowd_after_s))
 
-    def _figures(self) -> Figures:
+    def _figures(self) -> MatchFigures:
         viewers = self.viewers()
-        return Figures(
+        return MatchFigures(
             watching=viewers.get("watching", 0),
             elsewhere=viewers.get("elsewhere", {}),
             stalls=viewers.get("stalls", 0),
@@ -124,18 +124,18 @@ _DEGRADED_MAX = 3  # that are named
 
 
 @dataclass(frozen=True, slots=True)
-class Figures:
+class MatchFigures:
     """Viewers and nodes at one time. Totals are since the start of the demo."""
 
     watching: int = 0
-    # Viewers at a node of another city, by both cities (`edge.demo.viewers.ViewerCounts`).
+    # Viewers at a node of another city, by both cities (`edge.demo.viewers.ViewerTotals`).
     elsewhere: Mapping[str, int] = field(default_factory=dict)
     stalls: int = 0  # total
     prefetched: int = 0  # total of objects
     degraded: tuple[str, ...] = ()  # cities at degradation level 1 or higher
 
 
-def describe(moment: Moment, passed_s: float, before: Figures, now: Figures) -> str:
+def describe(moment: Moment, passed_s: float, before: MatchFigures, now: MatchFigures) -> str:
     """A sentence about the viewers and one about the cluster, `passed_s` after a moment that began at `before`."""
     change = now.watching - before.watching
     viewers = f"{moment.title}: {now.watching:,} viewers"

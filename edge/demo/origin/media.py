@@ -36,7 +36,7 @@ class Fragment(NamedTuple):
 
 
 @dataclass(frozen=True, slots=True)
-class Track:
+class MediaTrack:
     """One rendition."""
 
     name: str
@@ -75,14 +75,14 @@ class Library:
     """All renditions of the looped media."""
 
     segment_s: int
-    tracks: tuple[Track, ...]
+    tracks: tuple[MediaTrack, ...]
     modified_s: int = MEDIA_EPOCH_S  # when the newest of its files was written, Unix seconds
 
-    def track(self, name: str) -> Track | None:
+    def track(self, name: str) -> MediaTrack | None:
         """The rendition called `name`."""
         return next((track for track in self.tracks if track.name == name), None)
 
-    def segment(self, track: Track, number: int) -> bytes:
+    def segment(self, track: MediaTrack, number: int) -> bytes:
         """Segment `number` of the endless stream; media time counts from MEDIA_EPOCH_S."""
         loops, index = divmod(number, len(track.fragments))
         fragment = track.fragments[index]
@@ -93,7 +93,7 @@ class Library:
         struct.pack_into(">Q", data, fragment.time_at, max(0, time))
         return bytes(data)
 
-    def start_s(self, track: Track, number: int) -> float:
+    def start_s(self, track: MediaTrack, number: int) -> float:
         """Start time of segment `number`, Unix seconds: `number * segment_s`, for audio up to a frame later."""
         index = number % len(track.fragments)
         lateness_s = track.fragments[index].offset / track.timescale - index * self.segment_s
@@ -139,7 +139,7 @@ def _read(path: Path) -> bytes:
         raise ConfigError(str(path), f"cannot be read: {error.strerror}", _HINT) from None
 
 
-def _track(entry: dict[str, Any], data: bytes) -> Track:
+def _track(entry: dict[str, Any], data: bytes) -> MediaTrack:
     boxes = list(_boxes(data, 0, len(data)))
     head = [box for box in boxes if box.kind in (b"ftyp", b"moov")]
     timescale = _timescale(data, next((box for box in head if box.kind == b"moov"), None))
@@ -150,7 +150,7 @@ def _track(entry: dict[str, Any], data: bytes) -> Track:
         fragments.append(_fragment(data[moof.start : mdat.end]))
     first = fragments[0].offset if fragments else 0
     rate = int(entry.get("kbps", 0)) * 1000 / 8 / timescale  # bytes in a unit of time
-    return Track(
+    return MediaTrack(
         timescale=timescale,
         init=b"".join(data[box.start : box.end] for box in head),
         fragments=tuple(
@@ -169,7 +169,7 @@ def _fill(data: bytes, size_bytes: int) -> bytes:
     return data + struct.pack(">I4s", missing, b"free") + bytes(missing - 8) if missing >= 8 else data
 
 
-def _check_grid(track: Track, segment_s: int, segments: int) -> None:
+def _check_grid(track: MediaTrack, segment_s: int, segments: int) -> None:
     """Raises ValueError unless the segments follow each other without gap, close to every whole `segment_s`."""
     if len(track.fragments) != segments:
         raise ValueError(f"it has {len(track.fragments)} segments, not {segments}")

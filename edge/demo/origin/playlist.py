@@ -3,7 +3,7 @@
 import math
 from datetime import UTC, datetime
 
-from edge.demo.origin.media import Library, Track
+from edge.demo.origin.media import Library, MediaTrack
 
 WINDOW = 10  # segments in a playlist
 
@@ -37,7 +37,7 @@ def multivariant(library: Library) -> str:
     return "\n".join(lines) + "\n"
 
 
-def media(library: Library, track: Track, now_s: float, window: int = WINDOW) -> str:
+def media(library: Library, track: MediaTrack, now_s: float, window: int = WINDOW) -> str:
     """The media playlist of one rendition with the newest `window` complete segments."""
     last = newest_segment(library, now_s)
     numbers = range(last - window + 1, last + 1)

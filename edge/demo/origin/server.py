@@ -141,7 +141,7 @@ class Origin:
         """When segment `number` was published, Unix seconds."""
         return (number + 1) * self.library.segment_s
 
-    def _track(self, request: web.Request) -> media.Track:
+    def _track(self, request: web.Request) -> media.MediaTrack:
         if track := self.library.track(request.match_info["track"]):
             return track
         names = ", ".join(track.name for track in self.library.tracks)

@@ -47,7 +47,7 @@ class Probe:
 
 
 @dataclass(slots=True, eq=False, repr=False)
-class Relay:
+class RelayedPing:
     """A ping sent on behalf of another node."""
 
     seq: int  # the requester's sequence number
@@ -71,7 +71,7 @@ class Prober:
         self._round: list[str] = []
         self._probes: dict[int, Probe] = {}
         self._in_flight: dict[str, Probe] = {}
-        self._relays: dict[int, Relay] = {}
+        self._relays: dict[int, RelayedPing] = {}
         self._zones: dict[str, RttEstimator] = {}  # round-trip time by zone, for members without samples
         core.timers.at(now + core.rng.uniform(0, core.config.probe_period_s), self._probe_next)
 
@@ -129,7 +129,7 @@ class Prober:
         peer = self._core.members.by_address(address)
         wait_s = self._ping_timeout_s(peer) if peer else 4 * self._timeout_min_s
         timer = self._core.timers.at(now + wait_s, lambda _: self._send_nack(seq))
-        self._relays[seq] = Relay(message.seq, source, address, timer)
+        self._relays[seq] = RelayedPing(message.seq, source, address, timer)
         self._core.outbox.send(address, encode(Ping(seq, self._core.name, message.target)))
 
     def on_refused(self, address: Address, now: float) -> None:

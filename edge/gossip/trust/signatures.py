@@ -38,7 +38,7 @@ RETRY_S = 5.0  # between two attempts to get this node's name back
 Mode = Literal["off", "verify", "require"]
 
 
-class Refusal(StrEnum):
+class RecordRefusal(StrEnum):
     """Why a record was refused. Each value is a label value of `edge_signatures_refused_total`."""
 
     INVALID = "wrong"
@@ -49,11 +49,11 @@ class Refusal(StrEnum):
 
 
 _REASONS = {
-    Refusal.INVALID: "its signature is invalid",
-    Refusal.OTHER_KEY: "it is signed with another key than before",
-    Refusal.MISSING: "it is not signed, but earlier records were",
-    Refusal.UNSIGNED: "it is not signed",
-    Refusal.NOT_CHECKED: "too many invalid signatures came before it",
+    RecordRefusal.INVALID: "its signature is invalid",
+    RecordRefusal.OTHER_KEY: "it is signed with another key than before",
+    RecordRefusal.MISSING: "it is not signed, but earlier records were",
+    RecordRefusal.UNSIGNED: "it is not signed",
+    RecordRefusal.NOT_CHECKED: "too many invalid signatures came before it",
 }
 
 
@@ -95,7 +95,7 @@ class Signatures:
         self.signed = 0
         self.verified = 0
         self.claims_ahead = 0  # suspicions of a newer record than the signed one known here
-        self.refused = dict.fromkeys(Refusal, 0)
+        self.refused = dict.fromkeys(RecordRefusal, 0)
         self.accepted = False  # whether a peer has the record of this very process
         self._second = 0
         self._failures: dict[Address | None, int] = {}  # invalid signatures in the current second, by sender
@@ -127,14 +127,14 @@ class Signatures:
         reason = self._check_record(member, peer, source, now)
         if reason is None:
             return True
-        if peer and reason is Refusal.OTHER_KEY and source == member.address:
+        if peer and reason is RecordRefusal.OTHER_KEY and source == member.address:
             # The sender may be the owner with a new key. The known record tells it why it is refused.
             away_s = max(0, int(now - peer.status_since)) if peer.member.status in GONE else 0
             self.outbox.send(source, encode_record(peer.member, away_s))
-        if peer and reason is Refusal.OTHER_KEY:
+        if peer and reason is RecordRefusal.OTHER_KEY:
             self._report_shared_name(member, peer.member, now)
         sender = self.members.by_address(source) if source else None
-        proven = reason is Refusal.INVALID or (sender is not None and sender.member.key == member.key)
+        proven = reason is RecordRefusal.INVALID or (sender is not None and sender.member.key == member.key)
         self._refuse(reason, member.name, source, now, _PROVEN if proven else _LIKELY)
         return False
 
@@ -153,7 +153,7 @@ class Signatures:
             return changed
         if not (member.proof and claim.signature):
             if member.proof and self.enabled:
-                self._refuse(Refusal.MISSING, member.name, source, now)
+                self._refuse(RecordRefusal.MISSING, member.name, source, now)
                 return None
             if claim.signature:
                 self._request_record(member.name, source)
@@ -174,7 +174,7 @@ class Signatures:
         earlier = member.key == me.key and member.incarnation < me.incarnation
         if not self.enabled or earlier or _is_same_record(member, me):
             return True
-        reason = Refusal.MISSING if self.mode == "require" else None
+        reason = RecordRefusal.MISSING if self.mode == "require" else None
         if member.proof:
             reason = self._check_signature(member, source, now)
             if reason is None and member.key != me.key:
@@ -183,7 +183,7 @@ class Signatures:
                     if not free:
                         self._on_name_taken(member, now)
                     return free
-                reason = Refusal.OTHER_KEY
+                reason = RecordRefusal.OTHER_KEY
         if reason:
             self._refuse(reason, member.name, source, now)
         return reason is None
@@ -195,7 +195,7 @@ class Signatures:
         """
         ahead = claim.incarnation > self._me.incarnation or claim.status is Status.LEFT
         if self.mode == "require" and ahead:
-            self._refuse(Refusal.MISSING, claim.name, source, now)
+            self._refuse(RecordRefusal.MISSING, claim.name, source, now)
             return False
         return True
 
@@ -242,30 +242,30 @@ class Signatures:
 
     def _check_record(
         self, member: Member, peer: Peer | None, source: Address | None, now: float
-    ) -> Refusal | None:
+    ) -> RecordRefusal | None:
         pinned = peer.member.key if peer and not self._is_free(peer, now) else b""
         if not member.proof:
             if pinned:
-                return Refusal.MISSING
-            return Refusal.UNSIGNED if self.mode == "require" else None
+                return RecordRefusal.MISSING
+            return RecordRefusal.UNSIGNED if self.mode == "require" else None
         if pinned and member.key != pinned:
-            return Refusal.OTHER_KEY
+            return RecordRefusal.OTHER_KEY
         if peer and member.status is not Status.LEFT and _is_same_record(member, peer.member):
             return None  # only the status is new, which others may change
         return self._check_signature(member, source, now)
 
-    def _check_signature(self, member: Member, source: Address | None, now: float) -> Refusal | None:
+    def _check_signature(self, member: Member, source: Address | None, now: float) -> RecordRefusal | None:
         if int(now) != self._second:
             self._second = int(now)
             self._failures.clear()
         failures = self._failures.get(source, 0 if len(self._failures) < _SENDERS_MAX else FAILURES_MAX)
         if failures >= FAILURES_MAX:
-            return Refusal.NOT_CHECKED
+            return RecordRefusal.NOT_CHECKED
         if has_valid_signature(member, self.cluster):
             self.verified += 1
             return None
         self._failures[source] = failures + 1
-        return Refusal.INVALID
+        return RecordRefusal.INVALID
 
     def _is_free(self, peer: Peer, now: float) -> bool:
         """Whether a name may get another key."""
@@ -280,26 +280,28 @@ class Signatures:
             self.outbox.send(source, encode(RecordRequest((name,))))
 
     def _refuse(
-        self, reason: Refusal, name: str, source: Address | None, now: float, weight: float = _LIKELY
+        self, reason: RecordRefusal, name: str, source: Address | None, now: float, weight: float = _LIKELY
     ) -> None:
         self.refused[reason] += 1
         peer = self.members.by_address(source) if source else None
         sender = peer.member.name if peer else str(source or self.name)
         if peer and self._is_to_blame(reason, name, peer.member):
             # So many failures are no mistake, unless there are too many senders to count.
-            if reason is Refusal.NOT_CHECKED:
+            if reason is RecordRefusal.NOT_CHECKED:
                 weight = _PROVEN if source in self._failures else 0.0
-            self._blame(sender, weight, now, mistake=reason in (Refusal.OTHER_KEY, Refusal.NOT_CHECKED))
+            self._blame(
+                sender, weight, now, mistake=reason in (RecordRefusal.OTHER_KEY, RecordRefusal.NOT_CHECKED)
+            )
         if now - self._event_at >= _EVENT_EVERY_S:
             self._event_at = now
             self.emit("forged", name, f"refused a record of {name} from {sender}: {_REASONS[reason]}", now)
 
-    def _is_to_blame(self, reason: Refusal, name: str, sender: Member) -> bool:
+    def _is_to_blame(self, reason: RecordRefusal, name: str, sender: Member) -> bool:
         """Whether an honest sender would have refused the record, too. Nodes that do not sign do not verify either."""
-        if reason is Refusal.UNSIGNED or not sender.proof or name in (sender.name, self.name):
+        if reason is RecordRefusal.UNSIGNED or not sender.proof or name in (sender.name, self.name):
             return False
         peer = self.members.get(name)
-        if reason is Refusal.OTHER_KEY and (peer is None or peer.member.status is not Status.ALIVE):
+        if reason is RecordRefusal.OTHER_KEY and (peer is None or peer.member.status is not Status.ALIVE):
             return False  # the name may be changing its owner
         if len(self._blamed) >= _SENDERS_MAX:
             self._blamed.clear()

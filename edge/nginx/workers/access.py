@@ -14,7 +14,7 @@ from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.workers.cache import WorkerCache
 from edge.nginx.workers.counting import LogCounter
 from edge.nginx.workers.counts import move_by_label
-from edge.nginx.workers.messages import Report, Rules, Setup
+from edge.nginx.workers.messages import Rules, Setup, WorkerReport
 from edge.public.authorization import Authorizer
 from edge.public.signing.guard import TokenGuard
 from edge.public.signing.uris import SignedUris
@@ -83,7 +83,7 @@ class WorkerAccess:
         """Remove the files of addresses that no longer count."""
         self._allowed.remove_outdated(self._places.rules, time.monotonic())
 
-    def add_to(self, report: Report) -> None:
+    def add_to(self, report: WorkerReport) -> None:
         """Enter what has happened since the last report."""
         move_by_label(report.counts.refused_places, self._places.refused)
         move_by_label(report.counts.refused_tokens, self._tokens.refused)

@@ -27,7 +27,6 @@ from edge.nginx.folders import worker_of
 from edge.nginx.workers.messages import (
     Order,
     PurgeOrder,
-    Report,
     Setup,
     Snapshot,
     StreamMoved,
@@ -35,6 +34,7 @@ from edge.nginx.workers.messages import (
     TrackLinks,
     Update,
     Watched,
+    WorkerReport,
 )
 from edge.public.origins.peers import FillSources, PeerAuth
 from edge.public.overload.caps import CapEnforcer
@@ -182,7 +182,7 @@ class WorkerCache:
                 for folder in requests:
                     cache.live.on_viewer_request(folder)
 
-    def add_to(self, report: Report) -> None:
+    def add_to(self, report: WorkerReport) -> None:
         """Enter what has happened since the last report."""
         if (now := time.monotonic()) >= self._stuck[0] + _STUCK_EVERY_S or self._moves:
             self._stuck = (now, self.cache.stuck_streams())

@@ -11,8 +11,8 @@ from edge.cache.backend import Figures
 from edge.cache.base import DEFAULT_PREWARM, Listeners, NodeCache, PrewarmOptions, PrewarmResult
 from edge.cache.purge import Purge
 from edge.cache.reports import add_report
-from edge.cache.tiers import Tier
-from edge.cache.tracks import Link
+from edge.cache.tiers import TierSize
+from edge.cache.tracks import TrackLink
 from edge.cache.upstream.fetch import Failure
 from edge.cache.upstream.origin import Origins
 from edge.config import Config
@@ -25,10 +25,10 @@ from edge.nginx.workers.messages import (
     Order,
     Prewarm,
     PurgeOrder,
-    Report,
     StreamMoved,
     StreamNames,
     TrackLinks,
+    WorkerReport,
 )
 from edge.nginx.workers.pool import WorkerPool
 from edge.state.smoothing import DecayingSum
@@ -56,7 +56,7 @@ class WorkerCaches(NodeCache):
         self.workers = workers
         self._has_disk = config.cache.disk_path != ""
         self._filled = defaultdict[int, DecayingSum](DecayingSum)  # bytes, by worker
-        self._tiers: dict[int, list[Tier]] = {}  # by worker, as last reported
+        self._tiers: dict[int, list[TierSize]] = {}  # by worker, as last reported
         self._earlier_evictions = Counter[str]()  # of workers that have ended, by tier
         # A purge takes effect in memory before the next request. But one that a worker has not written to the journal
         # of the disk tier has to be repeated for its successor. `backlog` bounds them.
@@ -75,7 +75,7 @@ class WorkerCaches(NodeCache):
             callback()
 
     def purge(self, purge: Purge, ident: str = "", issued_s: float = 0.0, made_by: int | None = None) -> int:
-        """See `Purges.purge`; the objects are counted later. The worker `made_by` has applied it already."""
+        """See `PurgeBackend.purge`; the objects are counted later. The worker `made_by` has applied it already."""
         self.counters.purges += 1
         self.purges.add(purge, self._clock(), issued_s)
         order = PurgeOrder(self.counters.purges, purge, ident, issued_s, made_by)
@@ -101,10 +101,12 @@ class WorkerCaches(NodeCache):
         """See `NodeCache.figures`."""
         settings = self.origins.settings
         parts = [report.figures for report in self.workers.reports.values()]
-        totals = {"memory": Tier("memory", 0, settings.memory_bytes, 0, self._earlier_evictions["memory"])}
+        totals = {
+            "memory": TierSize("memory", 0, settings.memory_bytes, 0, self._earlier_evictions["memory"])
+        }
         for tier in chain(*self._tiers.values()):
             name = tier.name
-            total = totals.get(name, Tier(name, 0, tier.bytes_max, 0, self._earlier_evictions[name]))
+            total = totals.get(name, TierSize(name, 0, tier.bytes_max, 0, self._earlier_evictions[name]))
             totals[name] = total._replace(
                 size_bytes=total.size_bytes + tier.size_bytes,
                 objects=total.objects + tier.objects,
@@ -126,7 +128,7 @@ class WorkerCaches(NodeCache):
         """See `Streams.live`."""
         return [name for report in self.workers.reports.values() for name in report.live_streams]
 
-    def add_links(self, links: Mapping[str, Link]) -> None:
+    def add_links(self, links: Mapping[str, TrackLink]) -> None:
         """See `NodeCache.add_links`."""
         if links:
             super().add_links(links)
@@ -151,7 +153,7 @@ class WorkerCaches(NodeCache):
             *(order for order, _ in self._unrecorded),
         ]
 
-    def add(self, worker: int, report: Report) -> None:
+    def add(self, worker: int, report: WorkerReport) -> None:
         """Count a report of the worker with a number."""
         assert report.cache
         self._tiers[worker] = report.figures.tiers

@@ -25,7 +25,7 @@ _CHUNKED = b"\r\nTransfer-Encoding: chunked\r\n"
 _INVALID_HEAD = b"HTTP/1.1 502 Bad Gateway\r\n\0\r\n\r\n"
 
 
-class Head(NamedTuple):
+class RequestHead(NamedTuple):
     """A request as nginx has sent it."""
 
     method: str
@@ -45,7 +45,7 @@ class Connection:
         self.is_unanswered = False
         self.sent_bytes = 0  # of the last body
 
-    async def receive(self) -> Head:
+    async def receive(self) -> RequestHead:
         """The next request."""
         self.is_busy = False
         head = await self._reader.readuntil(b"\r\n\r\n")
@@ -55,7 +55,7 @@ class Connection:
         self._wants_body = method != "HEAD"
         self.is_busy = True
         self.is_unanswered = True
-        return Head(method, path, query, CIMultiDict([line.partition(": ")[::2] for line in lines]))
+        return RequestHead(method, path, query, CIMultiDict([line.partition(": ")[::2] for line in lines]))
 
     async def send(self, reply: Reply) -> None:
         """Send the response.
@@ -111,7 +111,7 @@ class Connection:
 class Connections:
     """All connections. `handle` answers a request, or returns without a response if there is none."""
 
-    def __init__(self, handle: Callable[[Head, Connection], Awaitable[None]]) -> None:
+    def __init__(self, handle: Callable[[RequestHead, Connection], Awaitable[None]]) -> None:
         self._handle = handle
         self._open: set[Connection] = set()
         self._is_closing = False

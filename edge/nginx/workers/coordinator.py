@@ -12,7 +12,7 @@ from edge.http.request import STEERING_PREFIX, Client, Request
 from edge.http.response import Response
 from edge.nginx.cache_state import NginxCacheState, Write
 from edge.nginx.headers import REPLACED_BY_STALE, forbid_storing
-from edge.nginx.keys import PERSONAL, SLICE, Fill, with_variant
+from edge.nginx.keys import PERSONAL, SLICE, NginxFill, with_variant
 from edge.nginx.large_files import LargeFiles
 from edge.nginx.protocol import ASK_NODE, CACHE_FILL, FOR_NODE
 from edge.nginx.revoked import RevokedFiles
@@ -29,10 +29,10 @@ from edge.nginx.workers.messages import (
     MayBeStale,
     NewContent,
     Order,
-    Report,
     Restart,
     Rules,
     Snapshot,
+    WorkerReport,
 )
 from edge.nginx.workers.snapshots import Snapshots
 from edge.nginx.workers.totals import Totals
@@ -45,7 +45,7 @@ from edge.public.port.front import Decider
 
 @dataclass(slots=True, kw_only=True)
 class Coordinator:
-    """Implements `pool.Node`."""
+    """Implements `pool.PoolOwner`."""
 
     caches: WorkerCaches
     snapshots: Snapshots
@@ -81,7 +81,7 @@ class Coordinator:
         self.nginx.add(write)
         self.volume.limiter.count_write(write.size_bytes)
 
-    def on_report(self, worker: int, report: Report) -> None:
+    def on_report(self, worker: int, report: WorkerReport) -> None:
         """A worker has reported."""
         self.nginx.pending_writes.on_sent(report.sent, time.monotonic())
         self.totals.add(worker, report)
@@ -90,7 +90,7 @@ class Coordinator:
     def on_end(self, worker: int) -> None:
         """A worker has ended."""
         self.nginx.pending_writes.on_worker_end(worker, time.monotonic())
-        self.totals.add(worker, Report())
+        self.totals.add(worker, WorkerReport())
         self.caches.on_end(worker)
 
     async def on_call(self, worker: int, call: Call[Any]) -> object:
@@ -133,7 +133,7 @@ class Coordinator:
 
     def _would_be_replaced(self, request: Request, refusal: Response) -> bool:
         """Whether nginx might serve a stale object in place of a refusal."""
-        fill = Fill.parse(request.headers[CACHE_FILL], request)
+        fill = NginxFill.parse(request.headers[CACHE_FILL], request)
         if refusal.status not in REPLACED_BY_STALE or fill.part in (SLICE, PERSONAL):
             return False
         self.caches.workers.read_writes()

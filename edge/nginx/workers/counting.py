@@ -17,7 +17,7 @@ from edge.nginx.keys import encode_path
 from edge.nginx.protocol import SHED
 from edge.nginx.services import NO_SERVICE
 from edge.nginx.workers.counts import Counts
-from edge.nginx.workers.messages import Report
+from edge.nginx.workers.messages import WorkerReport
 from edge.public.counting import RequestCounter
 from edge.public.viewers.finished import Finished
 from edge.public.viewers.geo import Locator
@@ -88,7 +88,7 @@ class ReportedTraffic:
         """Count bytes that another node has got."""
         self._batch.size_bytes += size_bytes
 
-    def add_to(self, report: Report, now: float) -> None:
+    def add_to(self, report: WorkerReport, now: float) -> None:
         """Enter what has happened since the last report."""
         batch, self._batch = self._batch, Batch()
         batch.sent_bytes = dict(self.sent.take())
@@ -127,7 +127,7 @@ class LogCounter:
         self._viewer_sample = ViewerSample()
         self._survey = Survey()
         self._surveyed_at = -math.inf
-        self._report = Report()
+        self._report = WorkerReport()
 
     def count(self, lines: list[LogLine]) -> None:
         """Count some requests."""
@@ -156,9 +156,9 @@ class LogCounter:
         """Put a new `Viewers.sample` into the next reports."""
         self._viewer_sample = self.traffic.viewers.sample(sampling, time.monotonic())
 
-    def take_report(self, is_stuck: Callable[[str], bool] = lambda _: False) -> Report:
+    def take_report(self, is_stuck: Callable[[str], bool] = lambda _: False) -> WorkerReport:
         """What was counted since the last call. For `is_stuck`, see `HealthMeter.survey`."""
-        report, self._report = self._report, Report()
+        report, self._report = self._report, WorkerReport()
         now = time.monotonic()
         if now >= self._surveyed_at + SURVEY_EVERY_S:
             self._survey = self.health.survey(is_stuck, now)

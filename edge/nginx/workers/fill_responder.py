@@ -18,14 +18,22 @@ from edge.nginx import large_files, pacing
 from edge.nginx.cache_file_header import ResponseId
 from edge.nginx.cache_state import HEADER_BYTES, Write, next_serial
 from edge.nginx.headers import REPLACED_BY_STALE, Now, forbid_storing, reason_not_storable, storable_headers
-from edge.nginx.keys import PERSONAL, SLICE, Fill, with_variant
-from edge.nginx.prefetch import Demand, Prefetcher
+from edge.nginx.keys import PERSONAL, SLICE, NginxFill, with_variant
+from edge.nginx.prefetch import Prefetcher, SegmentRequests
 from edge.nginx.protocol import ASK_NODE, CACHE_FILL, IS_LARGE, NO_STORE, PACE
 from edge.nginx.workers.barrier import WriteLog
 from edge.nginx.workers.cache import WorkerCache
 from edge.nginx.workers.counts import Counts
 from edge.nginx.workers.main_process import MainProcess
-from edge.nginx.workers.messages import LargeFile, MayBeStale, PurgeOrder, Report, Setup, Update, Watched
+from edge.nginx.workers.messages import (
+    LargeFile,
+    MayBeStale,
+    PurgeOrder,
+    Setup,
+    Update,
+    Watched,
+    WorkerReport,
+)
 from edge.nginx.write_limit import WriteLimiter
 
 _BUSY = "busy"  # the main process is behind
@@ -47,7 +55,7 @@ class FillResponder:
         public = self.setup.config.public
         url = f"{public.scheme}://{as_local(Address.parse(public.bind, 'public.bind'))}"
         self.prefetcher = Prefetcher(url, self.setup.own_user_agent)
-        self._demand = Demand()
+        self._demand = SegmentRequests()
         self._write_limiter = WriteLimiter(self.setup.config.nginx, time.monotonic)
 
     def update(self, update: Update) -> None:
@@ -60,7 +68,7 @@ class FillResponder:
             for folder, requests in order.requests.items() if isinstance(order, Watched) else ():
                 self._demand.add(folder, requests, update.sent_at)
 
-    def add_to(self, report: Report) -> None:
+    def add_to(self, report: WorkerReport) -> None:
         """Enter what has happened since the last report."""
         report.counts.prefetched, self.prefetcher.fetched = self.prefetcher.fetched, 0
         report.counts.prefetch_errors, self.prefetcher.failed = self.prefetcher.failed, 0
@@ -80,7 +88,7 @@ class FillResponder:
     async def prepare(self, request: Request, response: Response) -> tuple[Response | None, Write | None]:
         """What nginx gets; None: no valid response. If there is a `Write`, `on_sent` has to follow."""
         stored = response.stored
-        fill = Fill.parse(request.headers[CACHE_FILL], request)
+        fill = NginxFill.parse(request.headers[CACHE_FILL], request)
         if fill.part == SLICE:
             return await self._prepare_slice(request, response, fill)
         key = with_variant(request.key.target, fill.variant)
@@ -107,7 +115,7 @@ class FillResponder:
             self._write_limiter.count_write(more_bytes)
 
     async def _prepare_slice(
-        self, request: Request, response: Response, fill: Fill
+        self, request: Request, response: Response, fill: NginxFill
     ) -> tuple[Response | None, Write | None]:
         stored = response.stored
         variant = large_files.slice_variant(request)
@@ -127,7 +135,7 @@ class FillResponder:
             response = large_files.ask_again(request)
         return response, await self._allow_storing(request, response, key, reason)
 
-    def _has_slices(self, request: Request, fill: Fill, stored: StoredResponse) -> bool:
+    def _has_slices(self, request: Request, fill: NginxFill, stored: StoredResponse) -> bool:
         """Whether nginx can store the slices of a large object."""
         return bool(large_files.version_tag(stored)) and not self._reason(
             request, fill, Response(200, {}), stored
@@ -194,7 +202,7 @@ class FillResponder:
         """Whether nginx may have an object, and serve it stale. Without an answer, it may."""
         return await self.main.call(MayBeStale(key, is_deleted)) is not False
 
-    def _reason(self, request: Request, fill: Fill, response: Response, stored: StoredResponse) -> str:
+    def _reason(self, request: Request, fill: NginxFill, response: Response, stored: StoredResponse) -> str:
         """Why nginx must not store a response, whatever its size; empty if it may."""
         live = self._cache.live
         rules = self.local.rules

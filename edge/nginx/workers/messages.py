@@ -11,7 +11,7 @@ from edge.cache.purge import Purge
 from edge.cache.purge_log import PurgeLog
 from edge.cache.reports import CacheReport, OriginSnapshot
 from edge.cache.settings import CacheSettings
-from edge.cache.tracks import Link
+from edge.cache.tracks import TrackLink
 from edge.cache.upstream.origin import Credentials
 from edge.cache.upstream.streams import Moved
 from edge.config import Config
@@ -131,7 +131,7 @@ class StreamNames(NamedTuple):
 class TrackLinks(NamedTuple):
     """See `Tracks.merge`."""
 
-    links: Mapping[str, Link]
+    links: Mapping[str, TrackLink]
 
 
 class StreamMoved(NamedTuple):
@@ -275,7 +275,7 @@ class LargeFile(Call[bool]):
 
 
 @dataclass(slots=True)
-class Report:
+class WorkerReport:
     """A message of a worker: what it has seen since the last one. Its size has a bound, whatever the traffic."""
 
     version: int = 0  # of its `Rules`

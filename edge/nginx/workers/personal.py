@@ -8,7 +8,7 @@ from edge.http.request import Client
 from edge.http.response import Response
 from edge.http.services import ServiceIndex
 from edge.nginx.headers import holder_fields
-from edge.nginx.keys import Fill
+from edge.nginx.keys import NginxFill
 from edge.nginx.workers.replies import Reply
 from edge.nginx.workers.transaction import Transaction
 from edge.public.delivery import compressed
@@ -23,7 +23,7 @@ async def personalize(
     request = transaction.request
     token = transaction.decision.token
     lease = reply.response.lease
-    is_personal = Fill.is_personal(request)
+    is_personal = NginxFill.is_personal(request)
     needs_cookie = is_personal or (token and request.client is Client.VIEWER)  # else nginx sets it
     if not (needs_cookie or reply.response.has_token or (lease and (lease.node_url or lease.retry_after_s))):
         return reply

@@ -32,14 +32,14 @@ from edge.nginx.workers.channel import Call, Channel
 from edge.nginx.workers.links import create_inbox
 from edge.nginx.workers.messages import (
     Order,
-    Report,
     Rules,
     Setup,
     Snapshot,
     Started,
     Update,
+    WorkerReport,
 )
-from edge.nginx.workers.worker import BACKLOG, Files
+from edge.nginx.workers.worker import BACKLOG, WorkerFiles
 
 log = logging.getLogger(__name__)
 
@@ -48,7 +48,7 @@ _INFORM_AT_LEAST_S = 1.0
 ABSENCE_MAX_S = 5.0  # a restart takes about one second, and a blocked worker is killed after two
 
 
-class Node(Protocol):
+class PoolOwner(Protocol):
     """The rest of the main process. Workers are known by their numbers."""
 
     def rules(self) -> Rules:
@@ -63,7 +63,7 @@ class Node(Protocol):
     def on_write(self, write: Write) -> None:
         """A worker lets nginx store a response."""
 
-    def on_report(self, worker: int, report: Report) -> None:
+    def on_report(self, worker: int, report: WorkerReport) -> None:
         """A worker has reported."""
 
     def on_end(self, worker: int) -> None:
@@ -91,7 +91,7 @@ class WorkerPool:
         self._is_sending = False
         self._may_have_changed = False
         self.pids: dict[int, int] = {}  # by number of the worker
-        self.reports: dict[int, Report] = {}  # the last one of each that runs
+        self.reports: dict[int, WorkerReport] = {}  # the last one of each that runs
         self._reported_at: dict[int, float] = {}  # also of those that have ended
         self.restarts = 0
 
@@ -119,7 +119,7 @@ class WorkerPool:
             for number in range(len(self._tasks))
         )
 
-    async def start(self, node: Node) -> bool:
+    async def start(self, node: PoolOwner) -> bool:
         """Start the first worker, which every nginx needs. Return whether its disk tier has objects.
 
         Raises:
@@ -271,7 +271,7 @@ class WorkerPool:
             self._write_logs.add(write_log)
             stack.callback(self._on_end, number, write_log)
             with other, io.FileIO(write_log.writer_fd, "w"):
-                files = Files(
+                files = WorkerFiles(
                     other.fileno(),
                     listener.fileno(),
                     self._epoch.fd,

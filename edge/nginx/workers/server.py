@@ -24,7 +24,7 @@ from edge.nginx.cache_state import Write
 from edge.nginx.protocol import AUTHORIZE_PATH, FOR_NODE
 from edge.nginx.workers.cache import WorkerCache
 from edge.nginx.workers.collapsing import Collapser
-from edge.nginx.workers.connections import Connection, Head
+from edge.nginx.workers.connections import Connection, RequestHead
 from edge.nginx.workers.counting import LogCounter
 from edge.nginx.workers.counts import Counts
 from edge.nginx.workers.fill_responder import FillResponder
@@ -65,7 +65,7 @@ class WorkerServer:
     playlists: PlaylistExchange
     responder: FillResponder
 
-    async def handle(self, head: Head, connection: Connection) -> None:
+    async def handle(self, head: RequestHead, connection: Connection) -> None:
         """Answer a request of nginx, unless that fails."""
         for _ in range(_ATTEMPTS):
             epoch = await self.main.catch_up()
@@ -83,7 +83,7 @@ class WorkerServer:
             if reply is not NoReply.RESTART:
                 return
 
-    def _parse(self, head: Head) -> Request | Response:
+    def _parse(self, head: RequestHead) -> Request | Response:
         """The request; or the response to one that is invalid, or is nginx's own."""
         try:
             request = self.parser.parse_head(*head)

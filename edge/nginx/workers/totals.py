@@ -13,7 +13,7 @@ from edge.nginx import access_log
 from edge.nginx.protocol import SHED
 from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.counts import Counts, add_by_label
-from edge.nginx.workers.messages import Report, Watched
+from edge.nginx.workers.messages import Watched, WorkerReport
 from edge.public.authorization import Authorizer
 from edge.public.overload.protection import Overload
 from edge.public.viewers.quality import QualityMonitor
@@ -98,7 +98,7 @@ class Totals:
             self._lease_counters.put(lease.number, lease.counters)
             lease.counters = ()
 
-    def add(self, worker: int, report: Report) -> None:
+    def add(self, worker: int, report: WorkerReport) -> None:
         """Count a report of the worker with a number."""
         now = time.monotonic()
         self.traffic.set_viewers(worker, report.viewers, report.arrived)

@@ -45,13 +45,13 @@ from edge.nginx.workers.messages import (
     NewContent,
     NewPlaylist,
     Prewarm,
-    Report,
     Restart,
     Rules,
     Setup,
     Started,
     TokenAddresses,
     Update,
+    WorkerReport,
 )
 from edge.nginx.workers.playlists import PlaylistExchange
 from edge.nginx.workers.server import WorkerServer
@@ -76,7 +76,7 @@ BACKLOG = 65_535  # Linux lowers it to net.core.somaxconn
 CLOSE_S = 1.0  # for responses that are complete when the main process ends
 
 
-class Files(NamedTuple):
+class WorkerFiles(NamedTuple):
     """The descriptors that a worker gets, and closes."""
 
     channel: int
@@ -97,7 +97,7 @@ class Files(NamedTuple):
         return [*self[:-1], *self.outboxes]
 
 
-async def run_worker(files: Files, *, is_process: bool = True) -> None:
+async def run_worker(files: WorkerFiles, *, is_process: bool = True) -> None:
     """Work until the main process closes the channel; `is_process`: False if it runs in a process that is set up."""
     with ExitStack() as stack:
         listener, inbox, *outboxes = (
@@ -124,7 +124,7 @@ class Worker:
         self,
         setup: Setup,
         first: Update,
-        files: Files,
+        files: WorkerFiles,
         streams: tuple[asyncio.StreamReader, asyncio.StreamWriter],
         links: Links,
     ) -> None:
@@ -332,7 +332,7 @@ class Worker:
 
     async def _count(self) -> None:
         """Read the log and report. While the log has a backlog, requests and reports still have their turns."""
-        last = Report()
+        last = WorkerReport()
         sent_at = float("-inf")
         due_at = 0.0
         while True:
@@ -350,7 +350,7 @@ class Worker:
                     await self._channel.drain()
             await asyncio.sleep(0 if self._log.has_backlog else REPORT_EVERY_S)
 
-    def _report(self) -> Report:
+    def _report(self) -> WorkerReport:
         report = self._counter.take_report(self._local.is_stuck)
         report.version = self._local.rules.version
         report.lag_s = self._lag.lag_s
@@ -371,7 +371,7 @@ class Worker:
         return report
 
 
-def _has_news(report: Report, last: Report) -> bool:
+def _has_news(report: WorkerReport, last: WorkerReport) -> bool:
     """Whether a report has anything but gauges, or one has changed that the main process waits for."""
     gauges = attrgetter("viewers", "survey", "version", "recorded")
     counted = report.counts != Counts() or any(report.arrivals) or report.sent or report.batch != Batch()

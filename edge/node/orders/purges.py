@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 
-from edge.cache.backend import Purges
+from edge.cache.backend import PurgeBackend
 from edge.cache.purge import Purge, revalidate_all
 from edge.gossip import GossipNode
 from edge.http.copied_urls import without_secrets
@@ -36,7 +36,7 @@ class PurgeRunner:
     """Carries out the purges of all nodes at this one."""
 
     node: GossipNode  # the gossip core, which has the streams
-    cache: Purges  # carries out a purge
+    cache: PurgeBackend  # carries out a purge
     store: OrderStore  # stores the streams, and has the revocations
     flush: Callable[[], None]  # sends pending datagrams
     on_applied: Callable[[str], None]  # gets the name of the node that has accepted a purge

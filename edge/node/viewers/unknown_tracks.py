@@ -2,7 +2,7 @@
 
 That happens after a start, and if viewers get their playlists from another node.
 
-A track is a rendition of a stream. A `Link` says to which stream an object belongs.
+A track is a rendition of a stream. A `TrackLink` says to which stream an object belongs.
 """
 
 import asyncio
@@ -11,7 +11,7 @@ import time
 from collections.abc import Sequence
 
 from edge.cache.base import NodeCache
-from edge.cache.tracks import UNKNOWN_MAX, Link
+from edge.cache.tracks import UNKNOWN_MAX, TrackLink
 from edge.node.member_queries import MemberQueries, is_serving
 from edge.state.token_bucket import TokenBucket
 from edge.state.view import NodeView
@@ -58,11 +58,11 @@ class UnknownTracks:
         others = self._others()
         asked = random.sample(others, min(len(others), _ASKED_MAX))
         answers = await self._queries.ask(
-            asked, _QUESTION, _SEPARATOR.join(paths), dict[str, Link], _ANSWER_S
+            asked, _QUESTION, _SEPARATOR.join(paths), dict[str, TrackLink], _ANSWER_S
         )
         for links in answers.values():
             self._cache.add_links(links)
 
-    async def _answer(self, paths: str) -> dict[str, Link]:
+    async def _answer(self, paths: str) -> dict[str, TrackLink]:
         tracks = self._cache.streams.tracks
         return tracks.links_to(paths.split(_SEPARATOR)[:UNKNOWN_MAX]) if paths else tracks.latest_links()

@@ -62,7 +62,7 @@ class LowLatencyOrigin:
     async def _count(self, _request: web.Request) -> web.Response:
         return web.json_response({"total": self._requests})
 
-    def _track(self, request: web.Request) -> media.Track:
+    def _track(self, request: web.Request) -> media.MediaTrack:
         if track := self._library.track(request.match_info["track"]):
             return track
         raise web.HTTPNotFound

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from edge.demo.audience import run_viewers
-from edge.demo.viewers import ViewerCounts, ViewerSettings
+from edge.demo.viewers import ViewerSettings, ViewerTotals
 from edge.model import ConfigError
 from edge.wire.keys import KEY_BYTES
 from loadtest.checks.soak.disturbances import Disturbances
@@ -118,7 +118,7 @@ async def _sample_until(
 
 
 def _report(
-    setting: Setting, seconds: float, counts: ViewerCounts, observed: tuple[Disturbances, Sampler, list[str]]
+    setting: Setting, seconds: float, counts: ViewerTotals, observed: tuple[Disturbances, Sampler, list[str]]
 ) -> dict[str, Any]:
     disturbances, sampler, died = observed
     verdicts = judge(sampler.samples, seconds)

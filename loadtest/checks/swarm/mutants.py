@@ -15,7 +15,7 @@ from msgspec import structs
 from edge.decide.routing import table, tiers
 from edge.decide.routing.query import RouteAnswer, RouteQuery
 from edge.gossip import view_builder
-from edge.gossip.broadcast import Selection
+from edge.gossip.broadcast import TakenUpdates
 from edge.gossip.catch_up import CatchUp
 from edge.gossip.cluster_clock import ClusterClock
 from edge.gossip.detection.partition import PartitionDetector
@@ -222,7 +222,7 @@ def _replay_accepted(_self: ReplayWindow, _counter: int) -> bool:
 def _over_budget(self: Outbox, messages: list[bytes], start: int, address: Address) -> tuple[bytes, int]:
     """All messages for a peer go into one datagram, whatever its size."""
     broadcasts = (
-        self.broadcasts.take(INFLATED_MAX_BYTES // 2) if address in self._gossip_peers else Selection()
+        self.broadcasts.take(INFLATED_MAX_BYTES // 2) if address in self._gossip_peers else TakenUpdates()
     )
     frame = self.encryptor.encrypt(join(messages[start:] + self.broadcasts.messages(broadcasts)), address)
     self.broadcasts.mark_sent(broadcasts)

@@ -17,7 +17,7 @@ from typing import Literal, NamedTuple
 from unittest import mock
 
 from edge.config import GossipConfig
-from edge.gossip.broadcast import Broadcasts, Selection, retransmit_limit
+from edge.gossip.broadcast import Broadcasts, TakenUpdates, retransmit_limit
 from loadtest.simulations.gossip.event_spread import EventArrivals, EventDatagrams
 from loadtest.simulations.gossip.network import LinkQuality
 from loadtest.simulations.gossip.world import World
@@ -34,8 +34,8 @@ _TIMEOUT_S = 30.0
 class _GossipOnly(Broadcasts):
     """Does not add events to probes, acknowledgements and other datagrams."""
 
-    def take_urgent(self, max_bytes: int) -> Selection:  # noqa: ARG002  (the signature is the production's)
-        return Selection()
+    def take_urgent(self, max_bytes: int) -> TakenUpdates:  # noqa: ARG002  (the signature is the production's)
+        return TakenUpdates()
 
 
 @dataclass(frozen=True, slots=True)

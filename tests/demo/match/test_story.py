@@ -2,11 +2,11 @@
 
 import pytest
 
-from edge.demo.match.controller import Figures, describe
+from edge.demo.match.controller import MatchFigures, describe
 from edge.demo.match.moments import MOMENTS
 
 TOSS, STAR, WICKET, *_ = MOMENTS
-BEFORE = Figures(watching=300, stalls=2, prefetched=5)
+BEFORE = MatchFigures(watching=300, stalls=2, prefetched=5)
 
 
 @pytest.mark.parametrize(
@@ -14,7 +14,7 @@ BEFORE = Figures(watching=300, stalls=2, prefetched=5)
     [
         (
             STAR,
-            Figures(
+            MatchFigures(
                 watching=391,
                 elsewhere={"mumbai pune": 8, "delhi kolkata": 1, "mumbai ahmedabad": 4, "pune delhi": 0},
                 stalls=2,
@@ -32,7 +32,7 @@ BEFORE = Figures(watching=300, stalls=2, prefetched=5)
         ),
         (
             WICKET,
-            Figures(watching=222, stalls=5, prefetched=9, degraded=("a", "b", "c", "d")),
+            MatchFigures(watching=222, stalls=5, prefetched=9, degraded=("a", "b", "c", "d")),
             "A wicket: 222 viewers, 78 fewer than before. 4 cities limited the bitrate and players had to wait 3 "
             "times.",
         ),

@@ -20,7 +20,7 @@ from edge.player.access import Access, Ticket
 from edge.player.counts import Counts
 from edge.player.playback import Playback
 from edge.player.requester import sleep_until
-from edge.player.stream import Track
+from edge.player.stream import TrackPosition
 from edge.player.viewer import GC_THRESHOLDS, Viewer, ViewerProfile
 from loadtest.checks.comparison.first_viewer.logs import Sent, Visit
 from loadtest.checks.comparison.first_viewer.plan import Session
@@ -48,7 +48,7 @@ async def visit(target: Target, session: Session) -> Visit:
     profile = ViewerProfile(urls, ticket, language=session.language, client=client)
     viewer = Viewer(profile, Counts(), None, random.Random(f"{target.url} {session}"), began)
     viewer.playback = playback = Playback(("v", "a"))
-    viewer.tracks = [Track(kind, position=session.position) for kind in playback.tracks]
+    viewer.tracks = [TrackPosition(kind, position=session.position) for kind in playback.tracks]
     await viewer.watch(until)
     start_ms = 1000 * ((playback.began or until) - began)
     return Visit(session.path, 1000 * (began - due), start_ms, playback.began is not None, requests)
