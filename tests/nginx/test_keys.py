@@ -1,10 +1,11 @@
 import hashlib
 import re
 import time
+from itertools import groupby
 from pathlib import Path
 
 import pytest
-from hypothesis import given
+from hypothesis import example, given
 from hypothesis import strategies as st
 
 from edge.config import RoutingConfig
@@ -67,15 +68,21 @@ def nginx_query(args, rule="all"):
     return None
 
 
+def node_query(args, rule):
+    """The fields of a query that name the object at a node."""
+    return object_target("/p.m3u8", QueryRule.parse(rule).apply(args)).partition("?")[2]
+
+
 @given(st.lists(st.sampled_from(FIELDS), max_size=6), st.sampled_from(RULES))
+@example(["start=&end=2", "start=&end=2", "n=41"], "except x,end")
 def test_nginx_and_the_node_find_the_same_query(fields, rule):
     query = "&".join(fields)
     by_nginx = nginx_query(query, rule)
-    if by_nginx is None:  # the fields that name the object are in more than two places
-        assert len(fields) >= 5
+    if by_nginx is None:  # the fields that name the object, or are empty, must be in more than two places
+        runs = groupby(query.split("&"), key=lambda field: node_query(field, rule) == field)
+        assert sum(names_object for names_object, _ in runs) > 2
     else:
-        kept = QueryRule.parse(rule).apply(query)
-        assert object_target("/p.m3u8", kept).partition("?")[2] == by_nginx
+        assert node_query(query, rule) == by_nginx
 
 
 @pytest.mark.parametrize("rule", RULES)
