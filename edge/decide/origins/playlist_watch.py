@@ -344,8 +344,11 @@ class PlaylistWatch:
         return now - self._bad_at.get(wanted, -math.inf) >= RETURN_S / 2
 
     def _is_refuted(self, origin: str) -> bool:
-        """Whether an own request has shown that the trouble at an origin is only that of one viewer."""
-        return self._confirmed.get(origin) is False
+        """Whether an own request has shown that the trouble at an origin is only that of one viewer.
+
+        That cannot be so if the playlist has turned out to be video or audio that all viewers share.
+        """
+        return self._confirmed.get(origin) is False and not self.is_evidence(origin)
 
     def _leave(
         self, reason: StreamFault, origins: Sequence[str], move: Move | None, now: float, wall: float

@@ -3,7 +3,7 @@
 import pytest
 
 from edge.decide.origins.moves import Move, StreamFault
-from edge.decide.origins.playlist_watch import PlaylistWatch
+from edge.decide.origins.playlist_watch import PlaylistWatch, Role
 from edge.decide.origins.timelines import Timeline
 
 ORIGINS = ("a", "b", "c")
@@ -119,3 +119,15 @@ def test_the_move_of_another_node_proves_that_an_origin_advances(watch, playlist
     answer(watch, now, **ends)
     watch.decide(ORIGINS, move, now, now, is_own=False)
     assert watch.choose(ORIGINS, move, now) == chosen
+
+
+@pytest.mark.parametrize(("is_of_viewer", "chosen"), [(False, "b"), (True, "a")])
+def test_an_own_request_keeps_only_a_viewer_s_playlist_from_a_backup(watch, is_of_viewer, chosen):
+    """A worker that has not seen the multivariant playlist learns from its own request that this one is video."""
+    watch.role, watch.is_of_viewer = Role.UNKNOWN, is_of_viewer
+    serve(watch, 0.0, "a", 100)
+    answer(watch, 2.5, a=99, b=101)
+    watch.role = Role.MAIN
+    watch.on_own_request("a", Timeline(99, is_live=True))
+    assert watch.choose(ORIGINS, None, 2.5) == chosen
+    assert watch.would_confuse("b") == is_of_viewer
