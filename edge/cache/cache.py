@@ -161,7 +161,8 @@ class EdgeCache(NodeCache):
         self.counters.misses += not collapsed
         policy = self.remedies.stale_policy(key)
         # The fill continues after this time, and later requests get its response.
-        patience_s = policy.patience_s if stored and is_usable_on_error(stored, policy, now) else None
+        has_substitute = stored and is_usable_on_error(request, stored, policy, now)
+        patience_s = policy.patience_s if has_substitute else None
         try:
             async with nullcontext() if patience_s is None else asyncio.timeout(patience_s):
                 outcome = await self.fills.outcome(fetch, stored)
@@ -215,7 +216,7 @@ class EdgeCache(NodeCache):
         """A stale response if one was allowed at that time, else an error. A purge may have removed it meanwhile."""
         status = f"{status}; detail={failure}"
         stored = _if_fitting(request, self.store.peek(key.text) or await self.store.load(key.text))
-        if stored and is_usable_on_error(stored, self.remedies.stale_policy(key), usable_at):
+        if stored and is_usable_on_error(request, stored, self.remedies.stale_policy(key), usable_at):
             self.counters.stale_served += 1
             return self._respond(request, stored, status, self._clock())
         is_busy = failure.status == 503 and failure is not Failure.NOT_YET

@@ -61,8 +61,10 @@ def size_needed(request: Request, stored: StoredResponse | None, live: LiveStrea
     return size_for_range(request, whole=not is_slice and unchecked_s >= _END_CHECK_S)
 
 
-def is_usable_on_error(stored: StoredResponse, policy: StalePolicy, now: float) -> bool:
+def is_usable_on_error(request: Request, stored: StoredResponse, policy: StalePolicy, now: float) -> bool:
     """Whether a response may be served if the origin fails (RFC 5861 §4). No policy adds to a live one's time."""
+    if stored.is_shorter_than(size_for_range(request, whole=False)):
+        return False  # it would give a 416, although the file may have grown
     allowed_s = stored.lifetime.stale_if_error_s
     if allowed_s > 0 and not timeline_of(stored.playlist).is_live:
         allowed_s = max(allowed_s, policy.stale_s)

@@ -42,5 +42,12 @@ def test_lookup(asked, response, age_s, expected):
     ("life", "policy", "until_s"), [(LIFE, NORMAL, 70), (LIFE, DEGRADED, 610), (Lifetime(10), DEGRADED, 10)]
 )
 def test_how_long_a_response_is_usable_if_the_origin_fails(life, policy, until_s):
-    assert is_usable_on_error(stored(life), policy, until_s - 1)
-    assert not is_usable_on_error(stored(life), policy, until_s)
+    assert is_usable_on_error(request(), stored(life), policy, until_s - 1)
+    assert not is_usable_on_error(request(), stored(life), policy, until_s)
+
+
+@pytest.mark.parametrize(
+    ("field", "is_usable"), [("bytes=99-199", True), ("bytes=100-199", False), ("bytes=-200", True)]
+)
+def test_a_copy_that_ends_before_a_range_is_not_usable_if_the_origin_fails(field, is_usable):
+    assert is_usable_on_error(request(Range=field), stored(), NORMAL, 20) is is_usable
