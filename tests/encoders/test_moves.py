@@ -251,6 +251,24 @@ async def test_no_stream_moves_because_the_pause_of_its_origin_lasts_longer(star
         await asyncio.gather(primary.start(), backup.start())
     await asyncio.sleep(10)
     assert (set(viewer.sources), node.streams.moves) == ({"a"}, {})
+
+
+async def test_a_paused_origin_is_asked_before_its_stream_leaves(start_zones, packagers, watch):
+    """A short failure shows that the backup is not aligned. Then both fail, and the backup's pause ends first."""
+    primary, backup, _ = packagers
+    backup.encoders["hls"].prefix = "other-"
+    [node] = await start_zones(["west"], origins_of(primary, backup))
+    viewer = watch(node, "hls")
+    for failing, outage_s in (([primary], 3), ([primary, backup], 12)):
+        await asyncio.sleep(10)
+        await asyncio.gather(*(one.stop() for one in failing))
+        await asyncio.sleep(outage_s)
+        await asyncio.gather(*(one.start() for one in failing))
+    pool = node.cache.origins.pools[""]
+    pool.named(primary.url).paused_until += 10
+    pool.named(backup.url).resume()
+    await asyncio.sleep(10)
+    assert (set(viewer.sources), node.streams.moves) == ({"a"}, {})
     assert time.time() - viewer.advanced_at < 2 * SEGMENT_S
 
 

@@ -96,7 +96,7 @@ class Origin:
         is_live_media = fetch.expected or (wanted and fetch.key.kind in MEDIA)
         tried: list[OriginState] = []
         missing: UpstreamResponse | None = None
-        state = self._kept_origin(fetch) or self.pool.choose(path, clock(), wanted=wanted)
+        state = self.kept_origin(fetch) or self.pool.choose(path, clock(), wanted=wanted)
         while True:
             is_last = state in tried or len(tried) == _TRIES - 1
             tried.append(state)
@@ -155,7 +155,7 @@ class Origin:
             with suppress(UpstreamError):
                 self._shared.client.look_up_again(parse_url(state.server.url))
 
-    def _kept_origin(self, fetch: Fetch) -> OriginState | None:
+    def kept_origin(self, fetch: Fetch) -> OriginState | None:
         """The origin of a live stream keeps it during a pause, unless it takes no connections."""
         state = self.pool.named(fetch.source.origin) if fetch.is_of_stream or fetch.expected else None
         if (

@@ -293,7 +293,7 @@ class _Run:
     async def ask(self, name: str) -> UpstreamResponse:
         """Send the request of the fill to an origin, and to others if that fails."""
         state = self._origin.pool.named(name)
-        is_asked = state is not None and self._origin.pool.is_usable(state, self.clock())
+        is_usable = state is not None and self._origin.pool.is_usable(state, self.clock())
         is_mistaken = self.fetch.key.is_blocking_reload and not self._is_near_end()
         # If a backup cannot take over, even a paused origin is asked: it may have recovered.
         others = (other for other in self.origins if other != name)
@@ -302,13 +302,14 @@ class _Run:
         fetch = replace(
             self.fetch, source=Source(self._stream, name, is_exclusive=is_mistaken), is_played=is_played
         )
+        is_asked = is_usable or self._origin.kept_origin(fetch) is not None
         try:
             response = await self._origin.fetch(fetch, partial(self._own.reopen, self._origin))
         except UpstreamError:
-            await self._on_failure(name, is_asked=is_asked or fetch.is_played)
+            await self._on_failure(name, is_asked=is_asked)
             raise
         if response.origin != name:
-            await self._on_failure(name, is_asked=is_asked or fetch.is_played)
+            await self._on_failure(name, is_asked=is_asked)
         if response.status >= 400 and self._has_directives:
             await self._look_again(response.origin)
         else:
