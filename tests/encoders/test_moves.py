@@ -251,6 +251,7 @@ async def test_no_stream_moves_because_the_pause_of_its_origin_lasts_longer(star
         await asyncio.gather(primary.start(), backup.start())
     await asyncio.sleep(10)
     assert (set(viewer.sources), node.streams.moves) == ({"a"}, {})
+    assert time.time() - viewer.advanced_at < 2 * SEGMENT_S
 
 
 async def test_a_paused_origin_is_asked_before_its_stream_leaves(start_zones, packagers, watch):
