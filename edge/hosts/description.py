@@ -6,7 +6,7 @@ Errors name their field by its dotted key, such as `zones.pune.nodes`, by which 
 import ipaddress
 import re
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
@@ -32,6 +32,7 @@ _FIELDS = [
 _ZONE_FIELDS = ["nodes", "balancers", "address", "interface", "networks"]
 _NAME = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")  # also of a folder, and in DNS
 _RESERVED_NAME = re.compile(rf"{KEYS_FOLDER}|{MONITORING_FOLDER}|ns[0-9]")
+_NETWORK = re.compile(r"(\S+)(?: +([A-Za-z][A-Za-z0-9_-]{0,62}))?")
 _HOSTS_EXAMPLE = '{ pune-1 = "10.0.0.1", pune-2 = "10.0.0.2" }'
 
 
@@ -54,7 +55,7 @@ class Zone:
     balancers: dict[str, str]
     address: str  # for viewers; empty without load balancers
     interface: str  # of the load balancers, for that address
-    networks: tuple[str, ...]  # of its viewers
+    networks: dict[str, str]  # of its viewers, each with its provider or ""
 
     @property
     def hosts(self) -> dict[str, str]:
@@ -166,7 +167,7 @@ def _zone(name: str, value: object) -> Zone:
         balancers=balancers,
         address=address,
         interface=_text(table.get("interface", "eth0"), f"{key}.interface"),
-        networks=tuple(_network(network, f"{key}.networks") for network in networks),
+        networks=dict(_network(network, f"{key}.networks") for network in networks),
     )
 
 
@@ -253,11 +254,13 @@ def _address(value: object, key: str) -> str:
     return str(parse_host_address(_text(value, key), key))
 
 
-def _network(text: str, key: str) -> str:
-    try:
-        return str(ipaddress.ip_network(text))
-    except ValueError:
-        raise ConfigError(key, f"{text!r} is not a network", "use e.g. 192.0.2.0/24") from None
+def _network(text: str, key: str) -> tuple[str, str]:
+    """A network, and the provider that may follow it."""
+    with suppress(ValueError):
+        if match := _NETWORK.fullmatch(text):
+            return str(ipaddress.ip_network(match[1])), match[2] or ""
+    hint = 'use e.g. "192.0.2.0/24", or with one word for its provider "192.0.2.0/24 jio"'
+    raise ConfigError(key, f"{text!r} is not a network", hint)
 
 
 def _table(value: object, key: str, hint: str) -> dict[str, Any]:

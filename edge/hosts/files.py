@@ -81,8 +81,9 @@ def _node_files(cluster: Cluster, settings: Settings, keys: dict[str, bytes], fo
     settings, files = _with_named_files(settings, folder)
     config = load_config(settings)
     files |= {FOLDER / name: File(key, kind="key") for name, key in keys.items() if name != SIGNER}
-    if places := [f"{network} {zone.name}\n" for zone in cluster.zones for network in zone.networks]:
-        files[FOLDER / PLACES] = File("".join(places).encode(), kind="node")
+    rows = [(network, zone.name, isp) for zone in cluster.zones for network, isp in zone.networks.items()]
+    if places := "".join(f"{' '.join(row).strip()}\n" for row in rows):
+        files[FOLDER / PLACES] = File(places.encode(), kind="node")
     files[MAIN_FILES[NODE]] = File(settings_text(settings).encode(), NODE, "node")
     units = unit_texts("edge", FOLDER, SERVICE_STATE, nginx=True, drain_s=config.node.drain_s)
     return files | {_UNITS / name: File(text.encode(), NODE) for name, text in units.items()}

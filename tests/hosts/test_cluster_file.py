@@ -91,6 +91,12 @@ def test_two_lines_are_enough(address, url):
     assert f"Players get http://{url}:7780/v1/route/" in output
 
 
+def test_a_network_can_name_its_provider():
+    init(FULL.replace('"192.0.2.0/24",', '"192.0.2.0/24", "198.51.100.0/24  jio", "2001:db8::/32 Airtel",'))
+    places = Path("hosts/b-1/etc/edge/places.txt").read_text()
+    assert places == "192.0.2.0/24 a\n198.51.100.0/24 a jio\n2001:db8::/32 a Airtel\n"
+
+
 def test_without_name_servers_tokens_are_for_the_domain():
     assert "a.cdn.test. IN A 203.0.113.10" in init(FULL.replace("name_servers", "# "))
     assert config_of("b-1").signing.authority == "https://cdn.test"
@@ -204,6 +210,12 @@ def test_named_files_go_to_the_nodes():
         ("a-2 =", "a-2.example.com =", "9: zones.a.nodes.a-2: needs a name without dots"),
         ("10.0.0.2", "10.0.0.256", "9: zones.a.nodes.a-2: '10.0.0.256' is not the IP address"),
         ("203.0.113.10", "2001:db8::1", "11: zones.a.address: 2001:db8::1 is IPv6"),
+        ("192.0.2.0/24", "192.0.2.0/24 a b", "12: zones.a.networks: '192.0.2.0/24 a b' is not a network"),
+        (
+            "192.0.2.0/24",
+            "192.0.2.0/24 10.1.0.0/16",
+            "12: zones.a.networks: '192.0.2.0/24 10.1.0.0/16' is not",
+        ),
         ("192.0.2.0/24", "192.0.2.1/24", "12: zones.a.networks: '192.0.2.1/24' is not a network"),
         ("balancers.b-1", "# ", "16: zones.b.balancers: is needed with a domain"),
         ("10.0.1.1", "10.0.0.1", "17: zones.b.nodes.b-1: 10.0.0.1 is used by zones.a.nodes.a-1"),

@@ -42,7 +42,7 @@ def _hosts(addresses: dict[str, str], zone: str = "") -> Hosts:
 
 
 def _city(zone: Zone) -> City:
-    network = ipaddress.IPv4Network(zone.networks[0])
+    network = ipaddress.IPv4Network(next(iter(zone.networks)))
     floating, viewers = _hosts({zone.name: zone.address, f"{zone.name}-viewers": str(network[1])})
     return City(
         zone.name,
