@@ -25,9 +25,14 @@ from edge.nginx.config import render
 from edge.player.access import Access
 from loadtest.checks.comparison.balancer import balancer_config, floating_config
 from loadtest.checks.comparison.certificate import write_certificate
-from loadtest.checks.comparison.edge_settings import node_settings, write_cluster_files
+from loadtest.checks.comparison.edge_settings import (
+    changed_settings,
+    describe_cluster,
+    install_nodes,
+    settings_file,
+)
 from loadtest.checks.comparison.http2 import proxy_config
-from loadtest.checks.comparison.paths.plan import BADLY_PEERED, HOST, PLACES
+from loadtest.checks.comparison.paths.plan import BADLY_PEERED, HOST
 from loadtest.checks.comparison.plain_cache import plain_cache_config
 from loadtest.checks.comparison.scenarios import Trouble
 from loadtest.checks.comparison.systems import System
@@ -93,13 +98,18 @@ class Deployment:
         self._system, self._folder, self._stack = system, folder, stack
         self._programs: list[tuple[Host, Program, Path]] = []  # with their logs
         self._ladder = read_ladder()
-        self._token = write_cluster_files(folder, trouble.viewer_addresses)
+        self._token = ""
+        if system.edge_settings is not None:
+            description = describe_cluster(trouble)
+            self._write("cluster.toml", description)
+            self._token = install_nodes(description, folder)
         self._balancers = [host for zone in ZONES for host in trouble.balancers(zone)]
         self._caches = [host for zone in trouble.zones for host in zone.caches]
-        for place in PLACES if trouble.path else ():
-            hosts.add_addresses(HOST, place.addresses.address)
+        viewers = {host.zone: HOST if trouble.path else host for host in VIEWERS}
+        for addresses in trouble.viewer_networks:
+            hosts.add_addresses(viewers[addresses.zone], addresses.address)
         for near, far, rtt_ms in round_trips(
-            trouble.origins, trouble.viewer_addresses, is_far=trouble.has_cold_zone
+            trouble.origins, (*VIEWERS, *trouble.viewer_networks), is_far=trouble.has_cold_zone
         ):
             hosts.delay(near, far, rtt_ms / 2)
             hosts.delay(far, near, rtt_ms / 2)
@@ -137,7 +147,7 @@ class Deployment:
         if http1:
             return Access(ca_file=str(self.certificate))
         path = self._folder / f"{zone.name}.sock"
-        config = proxy_config(path, has_addresses=self.trouble.path is not None)
+        config = proxy_config(path)
         file = self._write(f"{zone.viewers.name}.haproxy.cfg", config)
         self.start(zone.viewers, "haproxy", _HAPROXY, "-db", "-f", file)
         self.wait_until(path.exists, "the viewers' proxy")
@@ -265,14 +275,18 @@ class Deployment:
 
     def _start_cache(self, host: Host, zone: Zone) -> None:
         folder = self._folder / host.name
-        folder.mkdir()
         if self._system.edge_settings is None:
+            folder.mkdir()
             config = plain_cache_config(host, zone, folder, self.trouble)
         else:
-            settings = node_settings(host, zone, self._ladder, self._folder, self.trouble)
-            settings |= self._system.edge_settings
-            config = render(load(Source.flags(settings), Source.environment(os.environ)))
-            self._start_edge(host, "run", *flags_of(settings))
+            text = settings_file(host, self._folder).read_text()
+            file = self._write(f"{host.name}.toml", text)
+            changed = changed_settings(self._system, zone, self.trouble)
+            settings = load(Source.flags(changed), Source.environment(os.environ), Source.toml(text, file))
+            config = render(settings)
+            folder = Path(settings.nginx.folder)
+            folder.mkdir()
+            self._start_edge(host, "run", f"--config={file}", *flags_of(changed))
         file = self._write(f"{host.name}.nginx.conf", config)
         self.start(host, "nginx", "nginx", "-e", "stderr", "-p", str(folder), "-c", file)
 

@@ -1,76 +1,66 @@
-"""The settings of the nodes, as the documentation tells an operator to write them."""
+"""The settings of the nodes: what `edge init` writes for a cluster file without `[settings]`."""
 
-import base64
-import ipaddress
-import math
-import secrets
+import tomllib
 from pathlib import Path
 
+from edge.hosts.description import parse_cluster
+from edge.hosts.files import cluster_files
+from edge.hosts.keys import ADMIN_TOKEN, keys_of
+from edge.hosts.node_settings import FOLDER
+from edge.hosts.rendering import SERVICE_STATE, SETTINGS, toml_value
 from loadtest.checks.comparison.scenarios import Trouble
-from loadtest.checks.comparison.topology import (
-    ADMIN_PORT,
-    AGENT_PORT,
-    PUBLIC_PORT,
-    ZONES,
-    Ladder,
-    Zone,
-    url_of,
-    zone_kbps,
-    zone_url,
-)
-from loadtest.load.nodes.network import Host, Hosts
+from loadtest.checks.comparison.systems import System
+from loadtest.checks.comparison.topology import Zone, read_ladder, url_of, zone_kbps, zone_url
+from loadtest.load.nodes.network import Host
 
-_GOSSIP_PORT = 7700
-_CAPACITY = 300  # for a third of a core at the lowest bitrate, by docs/sizing.md
-_SMALL_CROWD = {"prewarm.rate_min": "0.2"}  # it has the effect that one of 25 times its size has by default
+_OF_THIS_MACHINE = {
+    "nginx.user": "root",
+    "nginx.disk_high": "0.99",  # the volume is not the node's own, and may be nearly full
+}
 
 
-def write_cluster_files(folder: Path, viewers: Hosts) -> str:
-    """Write the files that all nodes share; returns the token of their admin ports."""
-    token = secrets.token_urlsafe(24)
-    files = {
-        "cluster.key": base64.b64encode(secrets.token_bytes(32)).decode(),
-        "admin.token": token,
-        "places": "\n".join(
-            f"{ipaddress.ip_network(host.address)} {host.zone} {host.isp or '-'} {host.region}"
-            for host in viewers
-        ),
-    }
-    for name, text in files.items():
-        (folder / name).write_text(text + "\n")
-        (folder / name).chmod(0o600)
-    return token
+def describe_cluster(trouble: Trouble) -> str:
+    """The cluster file, which has only origins, hosts and the networks of viewers."""
+    lines = [f"origins = {toml_value([url_of(host) for host in trouble.origins])}"]
+    for zone in trouble.zones:
+        networks = [network for network in trouble.viewer_networks if network.zone == zone.name]
+        fields = {
+            "nodes": {host.name: host.address for host in zone.caches},
+            "balancers": {host.name: host.address for host in trouble.balancers(zone)},
+            "address": zone.balancer.address,
+            "networks": [f"{network.address} {network.isp}".strip() for network in networks],
+        }
+        lines += ["", f"[zones.{zone.name}]"]
+        lines += [f"{name} = {toml_value(value)}" for name, value in fields.items()]
+    return "\n".join(lines) + "\n"
 
 
-def node_settings(host: Host, zone: Zone, ladder: Ladder, folder: Path, trouble: Trouble) -> dict[str, str]:
-    """The settings of one node; `folder` has the files of the cluster."""
-    origins = trouble.origins
-    ranked = ",".join(f"{url_of(one)};priority={rank}" for rank, one in enumerate(origins, 1))
-    return {
-        "node.name": host.name,
-        "node.zone": host.zone,
-        "node.region": host.region,
-        "node.capacity": str(_CAPACITY),
-        "admission.kbps": str(round(zone_kbps(ladder, trouble.zone_capacity) / len(zone.caches))),
-        "quality.ladder_kbps": ",".join(str(math.ceil(kbps)) for kbps in ladder.variants_kbps),
-        "gossip.bind": f"{host.address}:{_GOSSIP_PORT}",
-        "gossip.seeds": ",".join(f"{one.caches[0].address}:{_GOSSIP_PORT}" for one in ZONES),
-        "gossip.keys_file": str(folder / "cluster.key"),
-        "public.bind": f"{host.address}:{PUBLIC_PORT}",
-        "public.zone_advertise": zone_url(zone),
-        "public.agent_bind": f"{host.address}:{AGENT_PORT}",
-        "steering.enabled": "true",
-        "admin.bind": f"{host.address}:{ADMIN_PORT}",
-        "admin.token_file": str(folder / "admin.token"),
-        "routing.trusted_proxies": ",".join(
-            one.address for each in ZONES for one in (each.balancer, *each.balancer_pair)
-        ),
-        "routing.places_file": str(folder / "places"),
-        **({"cache.origins": ranked} if origins[1:] else {"cache.origin": url_of(origins[0])}),
-        **(_SMALL_CROWD if trouble.has_cold_zone else {}),
-        **({"steering.ttl_s": "10"} if trouble.path else {}),  # by docs/routing.md
-        "cache.backend": "nginx",
-        "nginx.folder": str(folder / host.name),
-        "nginx.user": "root",
-        "nginx.disk_high": "0.99",  # the volume is not the node's own, and may be nearly full
-    }
+def install_nodes(description: str, folder: Path) -> str:
+    """Write the files of each node to `folder`/NAME, which is also its state folder; returns the admin token."""
+    cluster = parse_cluster(tomllib.loads(description))
+    keys = keys_of(cluster, folder)
+    hosts = cluster_files(cluster, keys, folder)
+    for name in cluster.nodes:
+        own = folder / name
+        own.mkdir()
+        for path, file in hosts[name].items():
+            if path.parent == FOLDER:
+                text = file.content.decode().replace(str(FOLDER), str(own))
+                (own / path.name).write_text(text.replace(str(SERVICE_STATE), str(own)))
+                (own / path.name).chmod(0o600)
+    return keys[ADMIN_TOKEN].decode().strip()
+
+
+def settings_file(host: Host, folder: Path) -> Path:
+    """The file in which `install_nodes` has put the settings of a node."""
+    return folder / host.name / SETTINGS
+
+
+def changed_settings(system: System, zone: Zone, trouble: Trouble) -> dict[str, str]:
+    """What the machine or the system needs in place of the settings in that file."""
+    # A cluster file has TLS only with a domain, and this network has no name server.
+    settings = {**_OF_THIS_MACHINE, "public.zone_advertise": zone_url(zone), **(system.edge_settings or {})}
+    if system.knows_link:
+        link_kbps = zone_kbps(read_ladder(), trouble.zone_capacity)
+        settings["admission.kbps"] = str(round(link_kbps / len(zone.caches)))
+    return settings

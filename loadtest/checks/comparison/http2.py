@@ -31,27 +31,26 @@ defaults
 frontend viewers
     bind unix@{socket}
     http-request set-var(txn.viewer) req.hdr({header})
-    http-request set-src req.hdr_ip({header})  # if the viewer has an address
+    http-request set-src req.hdr_ip({header})
     http-request del-header {header}
     use_backend %[req.hdr(host)]
 """
 _ZONE = """
 backend {host}
+    source 0.0.0.0 usesrc clientip
     # Only requests with the same server name share a connection. The certificate cannot have these names.
     default-server ssl sni var(txn.viewer) verify none no-ssl-reuse
     default-server pool-purge-delay 1h pool-low-conn 4000  # idle connections stay open
     server zone {host}{options} alpn h2 proto h2
 """
 _BY_NAME = ":443 resolvers default resolve-prefer ipv4"
-_OWN_ADDRESS = "    source 0.0.0.0 usesrc clientip\n"
 
 
-def proxy_config(socket: Path, *, has_addresses: bool = False, names: Sequence[str] = ()) -> str:
-    """The configuration of that HAProxy, which listens at a Unix socket. Viewers may have addresses of their own.
+def proxy_config(socket: Path, *, names: Sequence[str] = ()) -> str:
+    """The configuration of that HAProxy, which listens at a Unix socket. Each viewer has their own address.
 
     With `names`, it connects to these hosts in place of the comparison's zones, and follows their changes in DNS.
     """
-    backend = _ZONE + (_OWN_ADDRESS if has_addresses else "")
     addresses = [f"{host.address}:{PUBLIC_PORT}" for host in BALANCERS]
-    zones = (backend.format(host=host, options=_BY_NAME if names else "") for host in names or addresses)
+    zones = (_ZONE.format(host=host, options=_BY_NAME if names else "") for host in names or addresses)
     return _PROXY.format(socket=socket, header=VIEWER_HEADER) + "".join(zones)

@@ -158,6 +158,7 @@ class _StartedRun:
             backups=tuple(map(zone_url, other_zones(zone))),
             path=self.deployment.prefix + STREAM_PATH,
             access=self.deployment.connect_viewers(zone, http1=self._parameters.http1),
+            network=zone.network.address,
             before=before,
             after=after,
             change_at_s=self._parameters.trouble_at_s,

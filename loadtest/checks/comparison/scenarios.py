@@ -7,9 +7,9 @@ from loadtest.checks.comparison.paths.plan import BACK_MAX_S, BADLY_PEERED, PLAC
 from loadtest.checks.comparison.topology import (
     ADDRESSES,
     BACKUP_ORIGIN,
+    NETWORKS,
     ORIGIN,
     TROUBLED,
-    VIEWERS,
     ZONE_CAPACITY,
     ZONES,
     Zone,
@@ -76,9 +76,9 @@ class Trouble:
     path: PathFault | None = None  # it is repaired, and has viewers and times of its own
 
     @property
-    def viewer_addresses(self) -> Hosts:
-        """The hosts and networks from which viewers come."""
-        return (*VIEWERS, *(place.addresses for place in PLACES if self.path))
+    def viewer_networks(self) -> Hosts:
+        """The networks from which viewers come."""
+        return tuple(place.addresses for place in PLACES) if self.path else NETWORKS
 
     @property
     def origins(self) -> Hosts:
@@ -186,7 +186,7 @@ def _thin_link(parameters: Parameters) -> Trouble:
 def _thin_uplink(parameters: Parameters) -> Trouble:
     """No other zone can help, with fills or by serving viewers."""
     inside = (TROUBLED.balancer, *TROUBLED.caches, TROUBLED.viewers)
-    outside = tuple(host for host in ADDRESSES if host not in inside)
+    outside = tuple(host for host in ADDRESSES if host not in (*inside, TROUBLED.network))
     return Trouble(origin_link=parameters.origin_link, link_ends=(outside, inside))
 
 

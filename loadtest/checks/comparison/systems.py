@@ -8,8 +8,9 @@ class System(NamedTuple):
     """What runs on the cache hosts."""
 
     name: str
-    edge_settings: Mapping[str, str] | None  # that differ from an operator's; None: plain nginx
+    edge_settings: Mapping[str, str] | None  # that differ from the defaults; None: plain nginx
     is_tuned: bool = True  # whether its hosts have the settings of `edge tune-tcp`
+    knows_link: bool = False  # whether its operator has told it the bandwidth of each zone
 
     @property
     def cores(self) -> float:
@@ -20,6 +21,7 @@ class System(NamedTuple):
 BASELINE = System("baseline", None, is_tuned=False)
 TUNED = System("baseline-tuned", None)
 EDGE = System("edge", {})
+TOLD = System("edge-told", {}, knows_link=True)
 NO_PREWARM = System("edge-no-prewarm", {"prewarm.enabled": "false"})
 NO_MONSOON = System("edge-no-monsoon", {"monsoon.enabled": "false"})
 SYSTEMS = {
@@ -28,6 +30,7 @@ SYSTEMS = {
         BASELINE,
         TUNED,
         EDGE,
+        TOLD,
         NO_PREWARM,
         NO_MONSOON,
     )

@@ -16,6 +16,7 @@ SEGMENT_S = 2
 STREAM_PATH = "/live/main.m3u8"
 ORIGIN_LOG = "origin.jsonl"  # where first viewers are measured
 ZONE_CAPACITY = 24  # viewers at the highest bitrate who fill a zone's bandwidth
+_FIRST_NETWORK = 90  # second byte of viewers' addresses, to which the zone's subnet is added
 
 
 class Zone(NamedTuple):
@@ -31,6 +32,12 @@ class Zone(NamedTuple):
     def servers(self) -> Hosts:
         """All addresses in the zone's data centre."""
         return (self.balancer, *self.balancer_pair, *self.caches)
+
+    @property
+    def network(self) -> Host:
+        """Stands for the addresses of its viewers in the rules of the network. Their host has all of them."""
+        subnet = int(self.viewers.address.split(".")[2])
+        return self.viewers._replace(address=f"10.{_FIRST_NETWORK + subnet}.0.0/16")
 
 
 class Ladder(NamedTuple):
@@ -55,7 +62,8 @@ BACKUP_ORIGIN = Host("backup-origin", "", "", "", "10.77.250.2")  # only where t
 CACHES = tuple(host for zone in ZONES for host in zone.caches)
 BALANCERS = tuple(zone.balancer for zone in ZONES)
 VIEWERS = tuple(zone.viewers for zone in ZONES)
-ADDRESSES = (ORIGIN, *(host for zone in ZONES for host in zone.servers), *VIEWERS)
+NETWORKS = tuple(zone.network for zone in ZONES)
+ADDRESSES = (ORIGIN, *(host for zone in ZONES for host in zone.servers), *VIEWERS, *NETWORKS)
 
 
 def other_zones(zone: Zone) -> list[Zone]:

@@ -39,6 +39,7 @@ class Audience(msgspec.Struct, frozen=True, kw_only=True):
     backups: tuple[str, ...]
     path: str
     access: Access
+    network: str  # of the viewers' addresses
     before: int
     after: int
     change_at_s: float
@@ -105,6 +106,7 @@ def _setting(audience: Audience) -> Setting:
         backups=audience.backups,
         path=audience.path,
         access=audience.access,
+        source_network=audience.network,
         route=False,
         viewers=peak,
         workers=1,

@@ -192,6 +192,6 @@ class Deployment:
                 )
             )
         proxy = self.folder / f"{city.name}.haproxy"
-        proxy.write_text(proxy_config(self.proxy_socket(city), has_addresses=True, names=_NAMES))
+        proxy.write_text(proxy_config(self.proxy_socket(city), names=_NAMES))
         self.start(city.viewers, "haproxy", "haproxy3", "-db", "-f", str(proxy))
         await retry(partial(run, "test", "-S", self.proxy_socket(city)))

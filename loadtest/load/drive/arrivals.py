@@ -5,6 +5,7 @@ that. So arrivals while the curve rises are a Poisson process, and at the peak a
 follows each who leaves; the lengths of sessions are exponential.
 """
 
+import ipaddress
 import random
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Iterator, Sequence
@@ -86,6 +87,13 @@ def places_of(viewers: int, index: int, of: int) -> range:
 def create_sessions(demand: Demand, places: Iterable[int], seed: int) -> list[Session]:
     """All sessions at these places, in order of time; they do not depend on the other places."""
     return sorted(one for place in places for one in _sessions_at(demand, place, seed))
+
+
+def address_in(network: str, number: int) -> str:
+    """The address of the session with this number. Consecutive numbers are in different /24 parts of the network."""
+    addresses = ipaddress.IPv4Network(network)
+    host, part = divmod(number, addresses.num_addresses // 256)
+    return str(addresses[256 * part + 1 + host % 254])
 
 
 def _sessions_at(demand: Demand, place: int, seed: int) -> Iterator[Session]:

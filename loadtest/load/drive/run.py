@@ -63,6 +63,7 @@ class Setting:
     of: int = 1  # machines
     seed: int = 1
     media3: float = 0.0  # share of the viewers with its rules; the others have those of hls.js
+    source_network: str = ""  # of this machine, in which each session gets an address; empty: all share one
     route: bool = True
     capacity: float = SPARE_CAPACITY  # of the started nodes together, as a multiple of `viewers`
     cdn_mbps: int = 0  # bound of an overflow CDN for which another node stands; 0: there is none
@@ -187,6 +188,7 @@ def _worker_settings(
         networks=setting.scenario.audience.network,
         route=setting.route,
         media3=setting.media3,
+        source_network=setting.source_network,
         rate=max(1, setting.max_rate // setting.workers),
     )
 

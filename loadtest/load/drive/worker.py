@@ -14,7 +14,7 @@ from edge.net.machine import allow_open_files
 from edge.player.access import Access, Ticket
 from edge.player.requester import RateLimit, sleep_until
 from edge.player.viewer import GC_THRESHOLDS, Viewer, ViewerProfile
-from loadtest.load.drive.arrivals import Demand, Session, create_sessions
+from loadtest.load.drive.arrivals import Demand, Session, address_in, create_sessions
 from loadtest.load.drive.counters import Counters
 from loadtest.load.drive.last_mile import LastMile
 from loadtest.load.scenario.schema import Network
@@ -40,6 +40,7 @@ class WorkerSettings:
     route: bool
     rate: int  # maximum of requests a second
     media3: float = 0.0  # share of the viewers with its rules
+    source_network: str = ""  # in which each session gets an address; empty: all share one
 
 
 def run_worker(settings: WorkerSettings, pipe: Connection) -> None:
@@ -92,7 +93,7 @@ class _Worker:
             if due > time.monotonic():
                 await sleep_until(due)
             rng = random.Random(f"{self._settings.seed}:{one.place}:{one.number}")
-            viewer = Viewer(self._profile(one.place), self._counters, limit, rng, due)
+            viewer = Viewer(self._profile(one), self._counters, limit, rng, due)
             task = asyncio.create_task(viewer.watch(self._start + one.end_s))
             self._viewers[task] = viewer
             task.add_done_callback(self._on_end)
@@ -126,7 +127,8 @@ class _Worker:
             pipe.send(self._counters.take_second(second, dict(states), processor))
             second, before, used_s = second + 1, now, time.process_time()
 
-    def _profile(self, place: int) -> ViewerProfile:
+    def _profile(self, session: Session) -> ViewerProfile:
+        place = session.place
         settings, rng = self._settings, random.Random(f"{self._settings.seed}:place:{place}")
         names = [name for name, _ in settings.zones]
         zone = rng.choices(names, [share for _, share in settings.zones])[0] if names else ""
@@ -138,6 +140,9 @@ class _Worker:
         if settings.networks:
             network = rng.choices(settings.networks, [one.share for one in settings.networks])[0]
             last_mile = LastMile(network, rng.uniform(0, 60)).delay_s
-        ticket = Ticket(settings.access, place, zone)
+        address = ""
+        if settings.source_network:
+            address = address_in(settings.source_network, place + session.number * settings.demand.viewers)
+        ticket = Ticket(settings.access, place, zone, address)
         player = "Media3" if rng.random() < settings.media3 else "hls.js"
         return ViewerProfile(urls, ticket, settings.route, screen, language, last_mile, player=player)

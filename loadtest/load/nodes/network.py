@@ -172,7 +172,7 @@ class Network:
             commands.append(f"qdisc replace dev {target.name} clsact")
             commands += [
                 f"filter add dev {target.name} egress protocol ip prio {1000 - self._limits} u32"
-                f" match ip src {source.address}/32 match ip dst {prefix}"
+                f" match ip src {source.address} match ip dst {prefix}"
                 f" action mirred egress redirect dev {link}"
                 for source in sources
             ]

@@ -9,6 +9,7 @@ import subprocess
 import sys
 import time
 from contextlib import ExitStack
+from unittest.mock import patch
 
 import psutil
 import pytest
@@ -17,8 +18,9 @@ from click.testing import CliRunner
 from comparison_results import result
 from edge.player.access import Ticket
 from loadtest.checks.comparison.command import comparison_command
-from loadtest.checks.comparison.deployment import PROGRAMS, deploy
+from loadtest.checks.comparison.deployment import PROGRAMS, Deployment, deploy
 from loadtest.checks.comparison.paths.plan import HOST
+from loadtest.checks.comparison.run import Run, run_together
 from loadtest.checks.comparison.scenarios import SCENARIOS, Parameters
 from loadtest.checks.comparison.systems import BASELINE, TUNED
 from loadtest.checks.comparison.topology import (
@@ -31,6 +33,7 @@ from loadtest.checks.comparison.topology import (
     url_of,
     zone_url,
 )
+from loadtest.load.drive.arrivals import address_in
 from needs import needs
 from programs import has_ended, output_of
 from wait import PATIENCE_S, until
@@ -96,17 +99,18 @@ async def test_each_viewer_has_one_connection_with_the_systems_tcp(start_baselin
         async with client.get(zone_url(TROUBLED) + segment(0), raise_for_status=True) as response:
             await response.read()
 
-    async def watch():
-        async with Ticket(access, 0).create_client(()) as client:
+    async def watch(number):
+        address = address_in(TROUBLED.network.address, number)
+        async with Ticket(access, 0, address=address).create_client(()) as client:
             for at_once in (1, 3, 2):
                 await asyncio.gather(*(get(client) for _ in range(at_once)))
 
     baseline = start_baseline("flash-crowd", system)
     access = baseline.connect_viewers(TROUBLED, http1=False)
-    await asyncio.gather(*(watch() for _ in range(8)))
-    await watch()
+    await asyncio.gather(*map(watch, range(8)))
+    await watch(8)
     prefix = baseline.network.command_prefix(TROUBLED.balancer)
-    sockets = await output_of(*prefix, "ss", "-tinHO", "dst", TROUBLED.viewers.address)
+    sockets = await output_of(*prefix, "ss", "-tinHO", "dst", TROUBLED.network.address)
     assert [algorithm in line.split() for line in sockets.splitlines()] == [True] * 9
     assert ("initcwnd 32" in await output_of(*prefix, "ip", "route")) == system.is_tuned
 
@@ -188,6 +192,24 @@ async def test_command_plays_the_same_sessions_with_both_systems(tmp_path):
         assert run["origin_bytes"] > 1000 * run["origin_requests"] > 0
     assert f"no worse: {report['is_no_worse']['origin-cut']}" in table.splitlines()[-1]
     assert "edge_" in (tmp_path / "origin-cut/edge/1/mumbai-1.metrics").read_text()
+
+
+@pytest.mark.parametrize("http1", [False, True])
+def test_each_session_comes_from_a_network_of_its_own(tmp_path, http1):
+    def record_addresses(deployment):
+        check_programs(deployment)
+        command = [*deployment.network.command_prefix(TROUBLED.balancer), "ss", "-tinHO"]
+        sockets = subprocess.run(command, capture_output=True, text=True, check=True).stdout
+        rtts_ms.update(re.findall(r" (10\.91\.\d+)\.\d+:.* minrtt:(\d+)", sockets))
+
+    rtts_ms = {}
+    check_programs = Deployment.check_programs
+    with patch.object(Deployment, "check_programs", record_addresses):
+        run = Run(SCENARIOS["peak-5x"], BASELINE, 1)
+        [outcome] = run_together([run], Parameters(seconds=12, http1=http1), tmp_path)
+    assert len(rtts_ms) >= 32
+    assert min(map(int, rtts_ms.values())) >= 99
+    assert 0.2 < outcome.peak.sent_share < 1.2  # the limited links have carried it
 
 
 async def test_loss_drops_single_packets_until_the_repair(start_baseline):

@@ -5,6 +5,7 @@ from typing import NamedTuple
 
 from loadtest.checks.comparison.systems import NO_PREWARM, System
 from loadtest.checks.comparison.topology import SEGMENT_S, STREAM_PATH, ZONES, Zone
+from loadtest.load.drive.arrivals import address_in
 
 COLD_ZONE, CROWD_ZONE, EMPTY_ZONE = ZONES
 RUNS = 7
@@ -42,6 +43,7 @@ class Session(NamedTuple):
     end_s: float
     language: int
     position: int | None  # number of the first segment; None: where a player begins by itself
+    address: str = ""
 
 
 class Trial(NamedTuple):
@@ -76,6 +78,7 @@ class Trial(NamedTuple):
             arrivals_s = range(_LEAD_S + _ARRIVALS_S)
         path = self.folder + STREAM_PATH.lstrip("/")
         position = int(self.begin_s // SEGMENT_S) - REWIND_SEGMENTS if self.case == REWIND else None
+        first = (self.number * len(CASES) + CASES.index(self.case)) * len(arrivals_s)
         return [
             Session(
                 path,
@@ -83,6 +86,7 @@ class Trial(NamedTuple):
                 self.end_s if index < _STAYERS else self.begin_s + at_s + _SHORT_S,
                 index % 2,
                 position,
+                address_in(zone.network.address, first + index),
             )
             for index, at_s in enumerate(arrivals_s)
         ]

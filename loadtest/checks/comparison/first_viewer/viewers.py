@@ -41,7 +41,7 @@ async def visit(target: Target, session: Session) -> Visit:
     await sleep_until(due)
     began = time.monotonic()
     urls = (target.url + session.path,)
-    ticket = Ticket(target.access, 0)
+    ticket = Ticket(target.access, 0, address=session.address)
     requests: list[Sent] = []
     client = ticket.create_client(urls)
     client.trace_configs.append(_record_in(requests))

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from loadtest.checks.comparison.topology import TROUBLED, ZONES, Zone
+from loadtest.load.drive.arrivals import address_in
 from loadtest.load.nodes.network import Host
 
 HOST = TROUBLED.viewers  # has the addresses of all viewers, so that one process plays them
@@ -89,9 +90,9 @@ def plan_sessions(seconds: int, session_s: int, media3: float, seed: int) -> Ite
             player = "Media3" if math.floor((seat + 1) * media3) > math.floor(seat * media3) else "hls.js"
             is_short = seat < round(_SHORT_SEATS * place.seats)
             begin_s = rng.uniform(0, _ARRIVAL_S)
-            for number in range(1, _SESSIONS_MAX):
+            for number in range(_SESSIONS_MAX):
                 end_s = begin_s + session_s * rng.uniform(0.5, 1.5) if is_short else seconds
-                address = f"{place.network}.{seat}.{number}"
+                address = address_in(place.addresses.address, seat + number * place.seats)
                 yield Session(address, place.name, place.zone.name, player, begin_s, end_s)
                 if end_s >= seconds:
                     break
