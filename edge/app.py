@@ -27,7 +27,7 @@ from edge.admin.viewers_json import viewers_json
 from edge.cache.base import Listeners
 from edge.cache.purge import Purge
 from edge.config import Config
-from edge.config.sizing import capacity_warning
+from edge.config.sizing import capacity_warning, connections_in_memory
 from edge.decide.orders.table import CDN_CHANGES, ORIGIN_CHANGES, ORIGIN_CHOICES, SCHEDULED_EVENTS
 from edge.decide.origins.moves import Move
 from edge.dns.explain import explain
@@ -167,10 +167,14 @@ class Node:
             if serving.front:  # it ends TLS, and has all connections
                 self._viewer_connections = ViewerConnections(lambda: None, lambda _: True)
             else:
-                if warning := capacity_warning(config, read_machine()):
+                machine = read_machine()
+                if warning := capacity_warning(config, machine):
                     log.warning("%s", warning)
                 self._viewer_connections = ViewerConnections(
-                    lambda: self._tls.server, serving.proxies.is_trusted, idle_timeout_s(config)
+                    lambda: self._tls.server,
+                    serving.proxies.is_trusted,
+                    idle_timeout_s(config),
+                    connections_in_memory(config, machine),
                 )
 
             # Orders
@@ -270,6 +274,7 @@ class Node:
                 cache=self.cache,
                 lag=self._lag,
                 front=serving.front,
+                lacks_connections=self._viewer_connections.are_short,
                 monsoon=self.monsoon,
                 pump=send,
                 has_started=lambda: (
@@ -640,7 +645,7 @@ class Node:
 
     def _takes_no_viewers(self) -> str:
         """As `_not_ready`, for the load balancer of viewers. A full node or one in a partition still takes them."""
-        return self._not_ready() or ("" if self.config.node.capacity else "node.capacity is 0")
+        return self._not_ready() or ("node.capacity is 0" if self.config.node.capacity == 0 else "")
 
     def _is_delayed(self) -> bool:
         """Whether `node.ready_delay_s` lasts. It ends for good once no other node can take the viewers."""

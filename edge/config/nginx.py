@@ -101,7 +101,8 @@ class NginxConfig:
     workers: Annotated[
         int,
         setting(
-            "Worker processes of nginx. 0: one for each CPU that it may use, as far as node.capacity needs them.",
+            "Worker processes of nginx. 0: one for each CPU that it may use, but at most one for each 128 MiB of "
+            "memory, or for each 250 viewers of node.capacity if that is set.",
             ge=0,
             le=512,
         ),

@@ -61,15 +61,19 @@ class NodeConfig:
             examples=["jio"],
         ),
     ] = ""
-    capacity: Annotated[
-        int,
-        setting(
-            "Most viewers that this node admits. With admission.kbps, set it for the lowest bitrate of your "
-            "streams. 0: send no viewers here.",
-            ge=0,
-            le=10_000_000,
-        ),
-    ] = 1000
+    capacity: (
+        Annotated[
+            int,
+            setting(
+                "Most viewers that this node admits, at any bitrate. Not set: it admits viewers until something that "
+                "it measures is short. 0: send no viewers here.",
+                ge=0,
+                le=10_000_000,
+                examples=[5000],
+            ),
+        ]
+        | None
+    ) = None
     ready_delay_s: Annotated[
         float,
         setting(
@@ -98,8 +102,8 @@ class NodeConfig:
     workers: Annotated[
         int,
         setting(
-            "With nginx: the node's worker processes, which fill misses. 0: one for each 2,000 viewers of "
-            "capacity, but at most one for every two CPUs.",
+            "With nginx: the node's worker processes, which fill misses. 0: one for every two CPUs, but at most "
+            "one for each 512 MiB of nginx's memory, or for each 2,000 viewers of node.capacity if that is set.",
             ge=0,
             le=16,
         ),

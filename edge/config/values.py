@@ -27,7 +27,7 @@ class FieldType(NamedTuple):
     section: str
     name: str
     type: Any
-    default: Any  # `dataclasses.MISSING` if it is required
+    default: Any  # `dataclasses.MISSING` if it is required; None if it may be left unset
     description: str
 
     @property
@@ -52,10 +52,9 @@ def fields_of(settings: type[Any], section: str) -> list[FieldType]:
     found = []
     for field in fields(settings):
         default = field.default_factory() if field.default_factory is not MISSING else field.default
-        meta = next(
-            annotation for annotation in get_args(hints[field.name]) if isinstance(annotation, msgspec.Meta)
-        )
-        found.append(FieldType(section, field.name, hints[field.name], default, meta.description or ""))
+        kind = get_args(hints[field.name])[0] if default is None else hints[field.name]  # without `| None`
+        meta = next(annotation for annotation in get_args(kind) if isinstance(annotation, msgspec.Meta))
+        found.append(FieldType(section, field.name, kind, default, meta.description or ""))
     return found
 
 
@@ -65,6 +64,8 @@ def convert(field: FieldType, raw: Any, where: str) -> Any:
     Raises:
         ConfigError: the setting does not accept the value; the error names `where`.
     """
+    if field.default is None and raw == "":
+        return None
     plain = get_args(field.type)[0]
     try:
         return msgspec.convert(_read(raw, plain, field.name, where), field.type, strict=False)
@@ -188,6 +189,8 @@ def default_of(field: FieldType) -> str:
 def format_value(field: FieldType, value: Any, *, plain: bool = False) -> str:
     """A value as people write it; if `plain`, numbers have no commas."""
     match value:
+        case None:
+            return ""
         case bool():
             return str(value).lower()
         case int() if "bytes" in field.name and value >= _MIB and value % _MIB == 0:

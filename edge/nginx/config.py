@@ -8,7 +8,7 @@ from urllib.parse import quote, urlsplit
 from edge.cache.settings import PATIENT_S
 from edge.config import TOKEN_FIELD, Config
 from edge.config.services import DEFAULT_CERTIFICATE, QueryRule
-from edge.config.sizing import Machine, capacity_warning, size_nginx
+from edge.config.sizing import Machine, capacity_warning, size_nginx, sized_viewers
 from edge.decide.overload.policy import REFUSALS, RETRY_AFTER_S
 from edge.http import cors, marks
 from edge.http.keys import MEDIA_SUFFIXES, SLICE_BYTES
@@ -53,6 +53,7 @@ def _render(config: Config, machine: Machine, rules_digest: str) -> str:
         config=config,
         folder=SharedFolder(Path(config.nginx.folder)),
         sizing=(sizing := size_nginx(config, machine)),
+        viewers=sized_viewers(config, machine),
         filling_workers=filling_workers(config, sizing.workers),
         capacity_warning=capacity_warning(config, machine),
         addresses=listen_addresses(public.bind, "public.bind"),

@@ -11,7 +11,7 @@ from collections.abc import Mapping
 import aiohttp
 
 from edge.config import Config
-from edge.config.sizing import WORKERS_MAX, NginxSizing
+from edge.config.sizing import CONNECTIONS_HIGH, WORKERS_MAX, NginxSizing
 from edge.http_client import create_client
 from edge.nginx import modules, protocol
 
@@ -19,7 +19,6 @@ log = logging.getLogger(__name__)
 
 POLL_INTERVAL_S = 1.0
 _TIMEOUT = aiohttp.ClientTimeout(total=1.0)
-_CONNECTIONS_HIGH = 0.9  # share of its limit from which on nginx closes idle connections of viewers
 _DROPPED_FOR_S = 5.0
 _OTHER_PREFIXES = (
     "nginx was configured with other signing.required_prefixes, so it serves nothing that it has stored: "
@@ -67,7 +66,7 @@ class StubStatus:
         """Whether nginx is at its limit of connections."""
         limit = self.sizing.nginx_workers * self.sizing.connections if self.sizing else math.inf
         return (
-            self.connections >= _CONNECTIONS_HIGH * limit
+            self.connections >= CONNECTIONS_HIGH * limit
             or time.monotonic() < self._dropped_at + _DROPPED_FOR_S
         )
 

@@ -20,6 +20,7 @@ from edge.cache.upstream.origin import Origins
 from edge.config import CacheConfig, Config
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable
+from edge.config.sizing import sized_viewers
 from edge.decide.orders.cdn_changes import change_cdns
 from edge.decide.orders.origin_changes import change_table
 from edge.decide.orders.table import CDN_CHANGES, ORIGIN_CHANGES
@@ -32,7 +33,7 @@ from edge.http.services import ServiceIndex
 from edge.http_client import ClientTls
 from edge.model import Address, ConfigError, GossipEvent
 from edge.net import log_file
-from edge.net.machine import memory_limit_bytes
+from edge.net.machine import memory_limit_bytes, read_machine
 from edge.net.sockets import as_local
 from edge.net.tls import PublicTls
 from edge.nginx.backend import NginxBackend
@@ -425,7 +426,7 @@ def create_verifiers(config: Config, wall: Callable[[], float] = time.time) -> V
         return None
     from edge.public.signing.verifier import Verifiers  # noqa: PLC0415
 
-    return Verifiers(config.signing, wall, config.node.capacity)
+    return Verifiers(config.signing, wall, sized_viewers(config, read_machine()))
 
 
 def local_url(config: Config, public: Address) -> str:

@@ -5,6 +5,7 @@ must have, in the step that says what to do. Empty these tables after a release.
 """
 
 CHANGES = {
+    "setting.node.capacity": "`node.capacity`",
     "setting.node.tags": "`node.tags`",
     "value.config.node.tags": "`node.tags`",
     "printed edge cdns add 2": "--checks-access",

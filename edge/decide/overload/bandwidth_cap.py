@@ -42,7 +42,7 @@ class LinkUse(NamedTuple):
 
     viewers: int
     kbps: float
-    capacity: int  # viewers, as configured; a cap would only add to a lack of processor time
+    capacity: int  # `node.capacity`, or 0; a cap would only add to a lack of processor time
     growth: float = 1.0  # the factor by which the viewers will have grown once players have followed a cap
     may_cap: bool = True  # False: monsoon mode is off, or an override is in effect
 
@@ -52,7 +52,7 @@ class BandwidthCap:
 
     Args:
         config: thresholds.
-        bandwidth_kbps: of the node; 0: unknown, so that its capacity in viewers stands for it.
+        bandwidth_kbps: of the node; 0: unknown, so that `node.capacity` stands for it. Without both, there is no cap.
     """
 
     def __init__(self, config: MonsoonConfig, bandwidth_kbps: int) -> None:

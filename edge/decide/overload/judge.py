@@ -14,7 +14,12 @@ from typing import NamedTuple
 from edge.config import Config
 from edge.decide.overload import thresholds
 from edge.decide.overload.bandwidth_cap import BandwidthCap
-from edge.decide.overload.thresholds import FEW_VIEWERS, PROCESSOR_FULL, PROCESSOR_WITH_STARTS
+from edge.decide.overload.thresholds import (
+    FEW_VIEWERS,
+    PROCESSOR_FULL,
+    PROCESSOR_WITH_STARTS,
+    RESTRICTED_LOAD,
+)
 from edge.model import Load
 from edge.state.overload.session_queue import Arrivals
 from edge.state.overload.traffic import ServedNow
@@ -28,6 +33,7 @@ _RATE_SMOOTHING_S = 1.5
 _STEADY = 0.03  # share by which a steady number of viewers may change in a second
 # Reported figures change in steps, because each change moves viewers and is sent to the whole cluster.
 _CHANGE_MIN = 0.1  # of the estimated capacity
+_ESTIMATE_STEP = 1.05  # of a capacity that is estimated from the machine
 _LAG_STEPS_MS = (0, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000)
 REFUSING_DIGITS = 3  # of a capacity at which viewers are refused; two would waste up to 9%
 
@@ -44,6 +50,7 @@ class Limit(StrEnum):
     """What limits a capacity. The values are labels of metrics."""
 
     SETTING = "streams"  # `node.capacity`
+    MACHINE = "machine"  # nothing is short, and the capacity is an estimate
     BANDWIDTH = "bandwidth"
     LAG = "lag"
     PROCESSOR = "processor"
@@ -63,18 +70,24 @@ class Capacity(NamedTuple):
 
 
 class Judge:
-    """Judges one node. Times are monotonic seconds."""
+    """Judges one node. Times are monotonic seconds.
 
-    def __init__(self, config: Config) -> None:
+    Args:
+        config: of the node.
+        estimate: how many viewers its machine is likely to serve. It counts only if `node.capacity` is not set.
+    """
+
+    def __init__(self, config: Config, estimate: int) -> None:
         self._admission = config.admission
         self._viewers_max = config.node.capacity
+        self._estimated = EstimatedCapacity(config, estimate)
         self._measured = MeasuredCapacity(config.admission.lag_s)
         self._by_strain: Capacity | None = None  # the last result of `_measured`; None: strain sets no limit
         self.bandwidth = BandwidthCap(config.monsoon, config.admission.kbps)
         self.session_rate = SessionRate(config.admission.lag_s)
-        self.capacity = Capacity(config.node.capacity, Limit.SETTING)  # at the bitrates that viewers want
+        self.capacity = self._capacity_without_strain(0)  # at the bitrates that viewers want
         self.capacity_max = self.capacity  # at the lowest bitrate
-        self.load = Load(0, 0, 0, config.node.capacity, 0, 0)  # the last `report`
+        self.load = Load(0, 0, 0, self.capacity.viewers, 0, 0)  # the last `report`
 
     def on_strain(
         self, strain: Strain, viewers: int, renditions: int, arrivals: Arrivals, now: float
@@ -119,13 +132,40 @@ class Judge:
 
     def _capacity_of_processes(self, viewers: int, lag_s: float) -> Capacity:
         """The capacity if bandwidth were unlimited: the lowest that the setting, the strain and the lag allow."""
-        capacities = [Capacity(self._viewers_max, Limit.SETTING)]
+        capacities = [self._capacity_without_strain(viewers)]
         if viewers and self._by_strain:
             capacities.append(self._by_strain)
         if viewers and lag_s >= self._admission.lag_s:  # a late node is full with the viewers that it has
-            always_fit = min(FEW_VIEWERS, int(thresholds.FEW_VIEWERS_SHARE * self._viewers_max))
+            always_fit = min(FEW_VIEWERS, int(thresholds.FEW_VIEWERS_SHARE * capacities[0].viewers))
             capacities.append(Capacity(max(viewers, always_fit), Limit.LAG))
         return min(capacities, key=lambda capacity: capacity.viewers)
+
+    def _capacity_without_strain(self, viewers: int) -> Capacity:
+        if self._viewers_max is None:
+            return Capacity(self._estimated.update(viewers), Limit.MACHINE)
+        return Capacity(self._viewers_max, Limit.SETTING)
+
+
+class EstimatedCapacity:
+    """The capacity of a node without `node.capacity`, while nothing is short.
+
+    It is a weight for routing and planning, and no limit. With an estimate of 1,000, it is 1,000 up to 800 viewers, and
+    1,050 up to 840. It falls a step later than it rises, so that a viewer who comes and goes changes nothing.
+    """
+
+    def __init__(self, config: Config, estimate: int) -> None:
+        level_from = min(config.monsoon.load_high, config.monsoon.load_full)
+        self._load_max = thresholds.ESTIMATE_LOAD_MAX * min(
+            1.0, config.full_load, level_from / RESTRICTED_LOAD
+        )
+        self._estimate = estimate
+        self._steps = 0
+
+    def update(self, viewers: int) -> int:
+        """The capacity with so many viewers."""
+        needed = math.ceil(math.log(max(1, viewers) / self._load_max / self._estimate, _ESTIMATE_STEP))
+        self._steps = max(0, needed, min(self._steps, needed + 1))
+        return math.ceil(self._estimate * _ESTIMATE_STEP**self._steps)
 
 
 class MeasuredCapacity:

@@ -21,7 +21,7 @@ PROCESSOR_COUNTS_FROM = 0.3
 PROCESSOR_COUNTS_UNTIL = 0.15
 # Lag and processor time have other causes than viewers, too. So neither lowers the capacity below so many viewers.
 FEW_VIEWERS = 100
-# For lag, that minimum is at most this share of `node.capacity`. Otherwise lag could never limit a small node.
+# For lag, that minimum is at most this share of the capacity. Otherwise lag could never limit a small node.
 FEW_VIEWERS_SHARE = 0.1
 
 # Lag
@@ -44,6 +44,9 @@ LINK_IDLE = 0.5
 
 # Loads
 
+# A capacity that is only estimated from the machine rises before the load exceeds this share of the lowest limit. That
+# is below the load at which films are refused or a level ends, and above the one at which the chart adds pods.
+ESTIMATE_LOAD_MAX = 0.8
 # New viewers of a rewound stream or a film are admitted up to these shares of the limit. The rest is for live ones.
 DVR_SHARE = 0.95
 VOD_SHARE = 0.9

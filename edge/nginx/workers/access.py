@@ -3,9 +3,11 @@
 import time
 from pathlib import Path
 
+from edge.config.sizing import sized_viewers
 from edge.http.cmcd import cmcd_argument, session_id
 from edge.http.request import Request
 from edge.http.response import Response
+from edge.net.machine import read_machine
 from edge.nginx.addresses import AllowedAddresses
 from edge.nginx.authorize import answer
 from edge.nginx.protocol import ADDRESS_FILE, URI
@@ -30,12 +32,13 @@ class WorkerAccess:
         config = setup.config
         folder = SharedFolder(Path(config.nginx.folder))
         protection = local.rules.protection
+        viewers = sized_viewers(config, read_machine())
         self._local = local
         self._counter = counter
         self._verifiers = Verifiers(
             config.signing,
             lambda: time.time() - local.rules.clock_error_s,
-            config.node.capacity // local.rules.workers,
+            viewers // local.rules.workers,
             reads_files=False,
         )
         uris = SignedUris(
@@ -49,7 +52,7 @@ class WorkerAccess:
             self._verifiers, uris, protection, lambda: local.rules.ring, RevokedIds(folder)
         )
         self._places = PlaceGuard(locator, protection.restricted)
-        self._allowed = AllowedAddresses(folder, setup.number, config.node.capacity)
+        self._allowed = AllowedAddresses(folder, setup.number, viewers)
         self._reported_tokens = 0
         self.authorizer = Authorizer(self._places, self._tokens)
 

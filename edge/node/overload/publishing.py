@@ -33,6 +33,7 @@ class LoadPublisher:
     cache: NodeCache
     lag: LagMeter
     front: FrontCache | None
+    lacks_connections: Callable[[int], bool]  # with so many viewers, if no cache is in front
     monsoon: MonsoonRunner
     pump: Callable[[], None]  # sends pending datagrams
     has_started: Callable[[], bool]  # False: it is too early for viewers
@@ -49,14 +50,15 @@ class LoadPublisher:
     async def measure(self) -> None:
         """Measure the strain every `MEASURE_EVERY_S` until cancelled."""
         while True:
-            strain = self.front.strain() if self.front else self._own_strain()
             viewers = self.overload.traffic.viewer_count(time.monotonic())
+            strain = self.front.strain() if self.front else self._own_strain(viewers)
             self.overload.on_strain(strain, viewers, self.cache.live.watched_folders())
             await asyncio.sleep(MEASURE_EVERY_S)
 
-    def _own_strain(self) -> Strain:
+    def _own_strain(self, viewers: int) -> Strain:
         usage = self._processor.update(read_processes([os.getpid()]))
-        return Strain(max([usage.cores / self._cores, *usage.busy.values()]))
+        processor = max([usage.cores / self._cores, *usage.busy.values()])
+        return Strain(processor, lacks_connections=self.lacks_connections(viewers))
 
     def publish(self) -> None:
         """Update the capacity, and send the load and the most requested segments to the cluster.

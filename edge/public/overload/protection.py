@@ -6,12 +6,14 @@ import time
 from edge.cache.live import LiveStreams
 from edge.cache.windows import Content
 from edge.config import Config
+from edge.config.sizing import estimate_viewers
 from edge.decide.overload.admission import Priority
 from edge.decide.overload.bandwidth_cap import LinkUse
 from edge.decide.overload.caps import Caps
 from edge.decide.overload.fair_share import LOWEST_KBPS, Growth, fair_kbps, loads_with_bandwidth
 from edge.decide.overload.judge import Judge, Limit, Strain
 from edge.decide.overload.policy import REFUSALS, DegradationPolicy
+from edge.net.machine import read_machine
 from edge.public.overload.ladders import VariantIndex
 from edge.state.overload.session_bitrates import SessionBitrates
 from edge.state.overload.session_queue import SessionQueue
@@ -28,7 +30,7 @@ _WHY_FULL = {
     Limit.LAG: "its event loop is late",
     Limit.PROCESSOR: "they use the processor time that it has",
     Limit.QUEUE: "requests wait in nginx or a worker process",
-    Limit.CONNECTIONS: "nginx has no connections left",
+    Limit.CONNECTIONS: "it has no connections left, or no memory for more",
 }
 
 
@@ -39,7 +41,8 @@ class Overload:
         self.config = config
         self.traffic = traffic  # counts this node's viewers and requests
         self._live = live  # tells live streams from recordings
-        self.judge = Judge(config)  # says how many viewers fit, and how fast sessions may begin
+        # Says how many viewers fit, and how fast sessions may begin.
+        self.judge = Judge(config, estimate_viewers(config, read_machine()))
         self.caps = Caps(config.node.zone)  # all bitrate caps in effect
         self.policy = DegradationPolicy()  # which requests are refused; monsoon mode replaces it
         # The bandwidth that each viewer gets if the cluster's viewers are spread evenly over its nodes.
@@ -83,7 +86,7 @@ class Overload:
         use = LinkUse(
             viewers=load.streams,
             kbps=load.kbps,
-            capacity=self.config.node.capacity,
+            capacity=self.config.node.capacity or 0,
             growth=growth,
             may_cap=may_cap,
         )
@@ -93,15 +96,14 @@ class Overload:
         """Tell the operator if something else than `node.capacity` has made the node full."""
         viewers = self.judge.load.streams
         capacity = self.judge.capacity_max
-        if viewers >= capacity.viewers and capacity.limit is not Limit.SETTING:
-            self._warn(
-                f"this node is full with {viewers} viewers, although node.capacity is {self.config.node.capacity}: "
-                f"{_WHY_FULL[capacity.limit]}"
-            )
+        if viewers >= capacity.viewers and capacity.limit in _WHY_FULL:
+            count = self.config.node.capacity
+            although = f", although node.capacity is {count}" if count else ""
+            self._warn(f"this node is full with {viewers} viewers{although}: {_WHY_FULL[capacity.limit]}")
 
     def warn_of_refusal(self) -> None:
         """A new session has found no room at any node. Tell the operator if `node.capacity` is to blame here."""
-        capacity = self.config.node.capacity
+        capacity = self.config.node.capacity or 0
         viewers = self.traffic.viewer_count(time.monotonic())
         is_full_by_setting = self.judge.capacity_max.limit is Limit.SETTING and 0 < capacity <= viewers
         if not is_full_by_setting:

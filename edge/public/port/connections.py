@@ -10,7 +10,7 @@ from socket import socket
 from aiohttp import web
 
 from edge.config import Config
-from edge.config.sizing import embedded_connections
+from edge.config.sizing import CONNECTIONS_HIGH, embedded_connections
 from edge.net.connections import HEAD_MAX_BYTES, LINGER_S, ConnectionLimiter, Limits
 from edge.net.machine import allow_open_files, read_machine
 from edge.net.tasks import Job
@@ -18,6 +18,7 @@ from edge.net.tasks import Job
 IDLE_S = 65.0  # between requests; longer than players wait between two segments
 PROXIED_IDLE_S = 620.0  # Google's load balancers reuse a connection for 600 s, which cannot be changed
 KEEP_S = 40.0  # longer than a blocking playlist reload takes
+_BROWSER_CONNECTIONS = 6  # to one server, at most
 
 Handler = Callable[[web.BaseRequest, str], Awaitable[web.StreamResponse]]  # with the client's address
 
@@ -39,6 +40,7 @@ class ViewerConnections:
         tls: the TLS settings for the next connection; None: no TLS.
         is_proxy: whether an address is that of a proxy, which may use all connections.
         idle_s: after which a connection without a request is closed.
+        in_memory: for how many connections there is memory; None: only open files limit them.
     """
 
     def __init__(
@@ -46,14 +48,21 @@ class ViewerConnections:
         tls: Callable[[], ssl.SSLContext | None],
         is_proxy: Callable[[str], bool],
         idle_s: float = IDLE_S,
+        in_memory: int | None = None,
     ) -> None:
         self._idle_s = idle_s
         allow_open_files()
         limit = embedded_connections(read_machine())
+        limit = min(limit, in_memory or limit)
         self.closed = Counter[str]()  # connections that were closed because of a limit, by reason
         self.connections = ConnectionLimiter(
             "public", Limits(limit, limit // 2, KEEP_S), tls, self._on_refused, is_proxy
         )
+
+    def are_short(self, viewers: int) -> bool:
+        """Whether so many viewers use nearly all connections. Those that somebody only holds open get replaced."""
+        used = min(len(self.connections), _BROWSER_CONNECTIONS * viewers)
+        return used >= CONNECTIONS_HIGH * self.connections.limits.connections_max
 
     async def open(
         self,

@@ -4,14 +4,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from edge.config import Config, NodeConfig
+from edge.config import AdmissionConfig, Config, MonsoonConfig, NodeConfig
+from edge.decide.overload.admission import Priority, has_room, load_limit
 from edge.decide.overload.judge import Capacity, Judge, MeasuredCapacity, Strain
 from edge.model import Load
 from edge.state.overload.traffic import ServedNow
 
 
 def judged(served, lag_s=0.0, capacity=1000, *, level=0, is_failing=False, is_draining=False):
-    judge = Judge(Config(node=NodeConfig(name="pune", capacity=capacity)))
+    judge = Judge(Config(node=NodeConfig(name="pune", capacity=capacity)), estimate=2600)
     judge.report(served, lag_s, level=level, is_failing=is_failing, is_draining=is_draining)
     return judge
 
@@ -42,6 +43,41 @@ def test_bandwidth_limits_the_safe_load(fitting, expected):
 @given(st.integers(0, 5000), st.integers(0, 10**7), st.floats(0, 3))
 def test_safe_load_is_between_one_viewer_and_the_setting(streams, kbps, lag_s):
     assert 1 <= judged(ServedNow(streams, kbps, 0), lag_s).capacity.viewers <= 1000
+
+
+def capacities(counts, config=None):
+    """What a node without a count reports with these numbers of viewers, one after the other."""
+    judge = Judge(config or Config(node=NodeConfig(name="pune")), estimate=2600)
+    state = {"level": 0, "is_failing": False, "is_draining": False}
+    return [judge.report(ServedNow(viewers, 0, 0), 0.0, **state).capacity for viewers in counts]
+
+
+def test_without_a_count_the_capacity_is_the_estimate_until_the_node_is_nearly_full():
+    assert set(capacities(range(2080))) == {2600}
+    assert judged(ServedNow(1, 0, 0), capacity=None).capacity == (2600, "machine")
+    assert capacities([9000, 1900])[-1] == 2600
+
+
+@pytest.mark.parametrize(("safe_load", "load_high"), [(1.0, 0.9), (0.5, 0.9), (2.0, 0.4)])
+def test_the_estimate_gives_way_before_a_film_is_refused_or_a_level_begins(safe_load, load_high):
+    config = Config(
+        node=NodeConfig(name="pune"),
+        admission=AdmissionConfig(safe_load=safe_load),
+        monsoon=MonsoonConfig(load_high=load_high),
+    )
+    counts = range(0, 100_000, 37)
+    for viewers, capacity in zip(counts, capacities(counts, config), strict=True):
+        assert has_room(viewers, capacity, load_limit(Priority.VOD, safe_load))
+        assert viewers / capacity < 0.9 * load_high
+
+
+@given(st.integers(0, 50_000))
+def test_a_viewer_who_comes_and_goes_does_not_move_the_estimate(viewers):
+    assert len(set(capacities([viewers + 1, viewers] * 3))) == 1
+
+
+def test_lag_limits_a_node_without_a_count():
+    assert judged(ServedNow(4000, 0, 0), 0.25, capacity=None).capacity == (4000, "lag")
 
 
 def measured(*phases):
