@@ -19,9 +19,10 @@ from loadtest.checks.comparison.figures import Result
 from loadtest.checks.comparison.first_viewer import plan
 from loadtest.checks.comparison.first_viewer.run import run_cases
 from loadtest.checks.comparison.first_viewer.table import format_outcomes
+from loadtest.checks.comparison.limits import describe_learned
 from loadtest.checks.comparison.run import Run, plan_rounds, run_together
 from loadtest.checks.comparison.scenarios import PATHS, PEAKS, SCENARIOS, Parameters
-from loadtest.checks.comparison.systems import DEFAULT_SYSTEMS, NO_PREWARM, SYSTEMS
+from loadtest.checks.comparison.systems import DEFAULT_SYSTEMS, NO_PREWARM, PEAK_SYSTEMS, SYSTEMS, TOLD
 from loadtest.checks.comparison.table import format_table, with_results
 from loadtest.checks.comparison.verdicts import judge_all, judge_all_monsoon, judge_all_no_worse
 from loadtest.load.drive.machines import media3_option
@@ -48,7 +49,7 @@ class _Report(msgspec.Struct):
     "systems",
     multiple=True,
     type=click.Choice(list(SYSTEMS)),
-    help="Only this one; may be repeated.  [default: baseline, baseline-tuned, edge]",
+    help="Only this one; repeatable.  [default: baseline, baseline-tuned, edge; in peaks also baseline-overflow]",
 )
 @click.option("--seconds", type=click.IntRange(4, 3600), default=_DEFAULT.seconds, help="Length of each run.")
 @click.option(
@@ -117,6 +118,12 @@ class _Report(msgspec.Struct):
     default=_DEFAULT.session_s,
     help="Mean time for which a viewer watches.",
 )
+@click.option(
+    "--peaks",
+    type=click.IntRange(1, 2),
+    default=_DEFAULT.peaks,
+    help="In the peaks: how often the crowd comes to the same cluster. The figures are of the last time.",
+)
 @media3_option
 @click.option("--http1", is_flag=True, help="Viewers have HTTP/1.1, as behind HAProxy 2.")
 @click.option(
@@ -159,7 +166,7 @@ def comparison_command(
     for number in (signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(number) is signal.SIG_DFL:
             signal.signal(number, signal.default_int_handler)  # clean up as after Ctrl-C
-    if planned := _plan_runs(chosen, systems or DEFAULT_SYSTEMS, parameters):
+    if planned := _plan_runs(chosen, systems, parameters):
         _compare(planned, parameters, cores, out, resume=resume, write=write)
     if cases := [case for case in plan.CASES if case.scenario in chosen]:
         names = systems or (*DEFAULT_SYSTEMS, NO_PREWARM.name)
@@ -175,12 +182,14 @@ def comparison_command(
 
 
 def _plan_runs(scenarios: set[str], systems: Sequence[str], parameters: Parameters) -> list[Run]:
+    """Without `systems`, each scenario has its usual ones."""
     runs = [
         Run(scenario, system, seed)
         for scenario in SCENARIOS.values()
         for seed in range(parameters.seed, parameters.seed + parameters.seeds)
         for system in SYSTEMS.values()
-        if scenario.name in scenarios and system.name in systems
+        if scenario.name in scenarios
+        and system.name in (systems or (PEAK_SYSTEMS if scenario.name in PEAKS else DEFAULT_SYSTEMS))
     ]
     return sorted(runs, key=lambda run: run.system.cores)  # the small runs of the baselines share rounds
 
@@ -206,6 +215,8 @@ def _compare(
     for result in results:
         section = "peaks" if result.peak else "results"
         sections.setdefault("bad paths" if result.groups else section, []).append(result)
+    if learned := describe_learned(results):
+        click.echo(learned)
     click.echo("\n".join(map(format_table, sections.values())), nl=False)
     if write:
         count = "one run" if parameters.seeds == 1 else f"{parameters.seeds} runs"
@@ -233,7 +244,7 @@ def _check_page(*, is_standard: bool) -> None:
     if not is_standard:
         hint = "name the scenarios of a whole table or none, and leave out "
         hint += "--system, --seed, --runs, --demand, --origin-link, --peering-*, --back-seconds, "
-        hint += "--fault-seconds, --session-seconds, --media3 and --http1"
+        hint += "--fault-seconds, --session-seconds, --peaks, --media3 and --http1"
         raise ConfigError("--write", "the page shows all runs with the default parameters", hint)
     if not PAGE.is_file():
         raise ConfigError("--write", f"there is no {PAGE}", "run it in a checkout")
@@ -275,6 +286,7 @@ def _write_report(results: Sequence[Result], parameters: Parameters, out: Path) 
         "parameters": asdict(parameters),
         "runs": runs,
         "aims": judge_all(results),
+        "told_aims": judge_all(results, TOLD.name),
         "is_no_worse": judge_all_no_worse(results),
         "monsoon_is_no_worse": judge_all_monsoon(results),
     }

@@ -23,7 +23,7 @@ from edge.model import ConfigError
 from edge.net.tcp_routes import INITIAL_WINDOW
 from edge.nginx.config import render
 from edge.player.access import Access
-from loadtest.checks.comparison.balancer import balancer_config, floating_config
+from loadtest.checks.comparison.balancer import balancer_config, floating_config, with_overflow
 from loadtest.checks.comparison.certificate import write_certificate
 from loadtest.checks.comparison.edge_settings import (
     changed_settings,
@@ -257,6 +257,8 @@ class Deployment:
         # Where nothing fails, the health checks of other zones would only cost processor time.
         backups = [] if self.trouble.has_cold_zone else other_zones(zone)
         config = balancer_config(zone, backups, self.certificate, has_plain_caches=is_plain)
+        if is_plain and self._system.knows_link:
+            config = with_overflow(config, zone, self.trouble.zone_capacity)
         for host in hosts:
             self.start(
                 host, "haproxy", _HAPROXY, "-db", "-f", self._write(f"{host.name}.haproxy.cfg", config)

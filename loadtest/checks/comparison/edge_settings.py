@@ -13,7 +13,7 @@ from loadtest.checks.comparison.systems import System
 from loadtest.checks.comparison.topology import Zone, read_ladder, url_of, zone_kbps, zone_url
 from loadtest.load.nodes.network import Host
 
-_OF_THIS_MACHINE = {
+OF_THIS_MACHINE = {
     "nginx.user": "root",
     "nginx.disk_high": "0.99",  # the volume is not the node's own, and may be nearly full
 }
@@ -59,7 +59,7 @@ def settings_file(host: Host, folder: Path) -> Path:
 def changed_settings(system: System, zone: Zone, trouble: Trouble) -> dict[str, str]:
     """What the machine or the system needs in place of the settings in that file."""
     # A cluster file has TLS only with a domain, and this network has no name server.
-    settings = {**_OF_THIS_MACHINE, "public.zone_advertise": zone_url(zone), **(system.edge_settings or {})}
+    settings = {**OF_THIS_MACHINE, "public.zone_advertise": zone_url(zone), **(system.edge_settings or {})}
     if system.knows_link:
         link_kbps = zone_kbps(read_ladder(), trouble.zone_capacity)
         settings["admission.kbps"] = str(round(link_kbps / len(zone.caches)))

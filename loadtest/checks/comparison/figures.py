@@ -14,7 +14,9 @@ BUSY_MAX = 0.95
 ALL_AFFECTED = "affected"
 UNAFFECTED = "others"
 USUAL_START_S = 2.0  # a longer wait for the first picture counts as stalled
+LEARNED = "learned"
 
+Limits = dict[str, dict[str, float]]  # kbit/s by node and source: set, learned or interface
 Report = Mapping[str, Any]  # of `loadtest.load.drive`
 
 
@@ -55,6 +57,11 @@ class Peak(Struct, frozen=True, kw_only=True):
     played_share: float  # of the bandwidth of all zones, at the peak
     sent_share: float  # the same for all packets
     back_s: int | None  # from the end of the peak until bitrates are as usual; None: not in this run
+    learned_shares: tuple[
+        float | None, ...
+    ] = ()  # of the troubled zone's link, by seed; None: nothing was learned
+    is_second: bool = False  # the same crowd has come before
+    has_long_sessions: bool = False  # so that the buffers which viewers discard hardly count
 
 
 class PathGroup(Struct, frozen=True, kw_only=True):
@@ -97,6 +104,7 @@ class Result(Struct, frozen=True, kw_only=True):
     busy_share: float  # of the machine's processors, in the worst five seconds
     peak: Peak | None = None
     groups: dict[str, PathGroup] = field(default_factory=dict)  # only with a bad path
+    limits: Limits = field(default_factory=dict)  # of bandwidth, at the end of a single run
 
     @property
     def is_too_slow(self) -> bool:
@@ -162,6 +170,9 @@ def _add_peaks(peaks: Sequence[Peak]) -> Peak | None:
         played_share=fmean(peak.played_share for peak in peaks),
         sent_share=fmean(peak.sent_share for peak in peaks),
         back_s=_slowest([peak.back_s for peak in peaks]),
+        learned_shares=tuple(share for peak in peaks for share in peak.learned_shares),
+        is_second=peaks[0].is_second,
+        has_long_sessions=peaks[0].has_long_sessions,
     )
 
 

@@ -2,13 +2,14 @@
 
 from collections.abc import Collection, Mapping
 
-from loadtest.checks.comparison.figures import Peak, Report
+from loadtest.checks.comparison.figures import LEARNED, Limits, Peak, Report
 from loadtest.checks.comparison.scenarios import Parameters, Trouble
 from loadtest.checks.comparison.topology import TROUBLED, Zone, other_zones, read_ladder, zone_kbps
 from loadtest.checks.comparison.viewers import CROWD_S, LEAVE_S
 
 _USUAL = 0.75  # of the highest bitrate; new sessions always begin at the lowest
 _WINDOW_S = 4
+_LONG_SESSION_S = 1200
 
 
 def peak_seconds(parameters: Parameters) -> range:
@@ -17,14 +18,20 @@ def peak_seconds(parameters: Parameters) -> range:
 
 
 def measure_peak(
-    reports: Mapping[Zone, Report], sent_bytes: int, trouble: Trouble, parameters: Parameters
+    reports: Mapping[Zone, Report],
+    sent_bytes: int,
+    trouble: Trouble,
+    parameters: Parameters,
+    limits: Limits | None = None,
 ) -> Peak:
-    """`sent_bytes` have passed the links to the viewers during the peak."""
+    """`sent_bytes` have passed the links to the viewers during the peak. Only nodes have `limits`."""
     ladder = read_ladder()
     everyone = reports.values()
     peak = peak_seconds(parameters)
     played_s = _total(everyone, "viewers", peak) - _total(everyone, "stalled", peak)
-    possible_kbit = len(reports) * zone_kbps(ladder, trouble.zone_capacity) * len(peak)
+    link_kbps = zone_kbps(ladder, trouble.zone_capacity)
+    possible_kbit = len(reports) * link_kbps * len(peak)
+    learned_kbps = sum((limits or {}).get(node.name, {}).get(LEARNED, 0) for node in TROUBLED.caches)
     left_at_s = parameters.seconds + LEAVE_S
     usual_after_s = (
         end_s - left_at_s
@@ -38,6 +45,9 @@ def measure_peak(
         played_share=played_s * _kbps(everyone, peak) / possible_kbit,
         sent_share=sent_bytes / 125 / possible_kbit,
         back_s=next(usual_after_s, None),
+        learned_shares=(learned_kbps / link_kbps or None,) if limits else (),
+        is_second=parameters.peaks > 1,
+        has_long_sessions=parameters.session_s >= _LONG_SESSION_S,
     )
 
 

@@ -1,5 +1,6 @@
 """Runs scenarios with systems side by side. All start first and then begin together, so no start delays viewers."""
 
+import ipaddress
 import itertools
 import math
 import sys
@@ -14,6 +15,7 @@ import msgspec
 
 from loadtest.checks.comparison.deployment import Deployment, deploy
 from loadtest.checks.comparison.figures import PathGroup, Report, Result, add_playback
+from loadtest.checks.comparison.limits import read_limits
 from loadtest.checks.comparison.paths.plan import HOST, PathFault, plan_sessions
 from loadtest.checks.comparison.paths.timeline import STEADY_S
 from loadtest.checks.comparison.paths.viewers import Plan
@@ -91,25 +93,32 @@ class _StartedRun:
     def __init__(self, run: Run, parameters: Parameters, deployment: Deployment) -> None:
         self.deployment = deployment
         self._run, self._parameters = run, parameters
+        self._lead_s = deployment.trouble.lead_s(parameters)
+        self._earlier: list[Files] = []  # of the viewers of an earlier peak
         self._files = self._start_all_viewers()
         self._origin_requests = self._origin_bytes = 0
         self._peak_bytes = 0
 
     def wait_until_ready(self) -> None:
         self.deployment.wait_until_ready()
-        self.deployment.wait_until(
-            lambda: all(one.ready.exists() for one in self._files.values()), "the viewers"
-        )
+        everyone = (*self._earlier, *self._files.values())
+        self.deployment.wait_until(lambda: all(files.ready.exists() for files in everyone), "the viewers")
 
     def begin(self, begin_s: float) -> None:
         self.deployment.network.count_bytes((self.deployment.trouble.origins, CACHES))
-        for one in self._files.values():
-            write_whole(one.start, str(begin_s).encode())
+        for files in self._earlier:
+            write_whole(files.start, str(begin_s).encode())
+        for files in self._files.values():
+            write_whole(files.start, str(begin_s + self._lead_s).encode())
 
     def is_over(self, second: int) -> bool:
-        return second >= self.deployment.trouble.seconds(self._parameters)
+        return second >= self._lead_s + self.deployment.trouble.seconds(self._parameters)
 
     def on_second(self, second: int) -> None:
+        second -= self._lead_s
+        if self._lead_s and second == 0:
+            self._origin_requests -= self.deployment.origin_requests()
+            self.deployment.network.count_bytes((self.deployment.trouble.origins, CACHES))
         peak = peak_seconds(self._parameters)
         if second == peak.start:
             self._peak_bytes -= self.deployment.network.limited_bytes()
@@ -119,7 +128,7 @@ class _StartedRun:
             self.deployment.cause_trouble()
 
     def count_origin(self) -> None:
-        self._origin_requests = self.deployment.origin_requests()
+        self._origin_requests += self.deployment.origin_requests()
         [self._origin_bytes] = self.deployment.network.counted_bytes()
 
     def result(self, busy_share: float) -> Result:
@@ -128,6 +137,7 @@ class _StartedRun:
         self.deployment.wait_until(lambda: all(one.report.exists() for one in files.values()), "the reports")
         self.deployment.save_statistics()
         reports = self._read_reports()
+        limits = read_limits(self.deployment.out)
         return Result(
             scenario=self._run.scenario.name,
             system=self._run.system.name,
@@ -139,7 +149,8 @@ class _StartedRun:
             origin_bytes=self._origin_bytes,
             lateness_p99_ms=max(one["lateness_ms"]["p99"] for one in reports.values()),
             busy_share=busy_share,
-            peak=measure_peak(reports, self._peak_bytes, trouble, self._parameters)
+            limits=limits,
+            peak=measure_peak(reports, self._peak_bytes, trouble, self._parameters, limits)
             if trouble.is_peak
             else None,
         )
@@ -168,7 +179,17 @@ class _StartedRun:
             media3=trouble.media3(self._parameters),
             leave_at_s=self._parameters.seconds if trouble.is_peak else None,
         )
-        files = files_of(self.deployment.out / f"{zone.viewers.name}.json")
+        if self._lead_s:
+            # The sessions are the same, but their addresses are not, so that no node remembers a viewer.
+            *_, network = ipaddress.ip_network(audience.network).subnets()
+            earlier = msgspec.structs.replace(
+                audience, network=str(network), seconds=self._parameters.seconds, leave_at_s=None
+            )
+            self._earlier.append(self._start_audience(zone, earlier, f"{zone.viewers.name}-first-peak"))
+        return self._start_audience(zone, audience, zone.viewers.name)
+
+    def _start_audience(self, zone: Zone, audience: Audience, name: str) -> Files:
+        files = files_of(self.deployment.out / f"{name}.json")
         files.audience.write_bytes(msgspec.json.encode(audience))
         module = "loadtest.checks.comparison.viewers"
         self.deployment.start(zone.viewers, "drive", sys.executable, "-m", module, str(files.audience))

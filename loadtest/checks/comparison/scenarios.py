@@ -1,5 +1,6 @@
 """The scenarios: how many viewers each zone has, and what fails."""
 
+import math
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -9,6 +10,7 @@ from loadtest.checks.comparison.topology import (
     BACKUP_ORIGIN,
     NETWORKS,
     ORIGIN,
+    SEGMENT_S,
     TROUBLED,
     ZONE_CAPACITY,
     ZONES,
@@ -23,6 +25,7 @@ _LOW_LATENCY = 0.25  # each of these viewers sends four times as many requests
 _TROUBLE_AT = 0.25  # of the length of a run
 _RECOVERY = 0.6  # of that length, added after a peak
 _FULL_RECOVERY = 1.05  # from the lowest bitrate, players may need the whole minute of the aim
+_PAUSE_S = 10  # without any viewers, before a second peak
 _MIXED_MEDIA3 = 0.5
 _PATHS_CAPACITY = 60  # the troubled zone is half full, and each other zone has room for its viewers
 _MONSOON_LOSS = 0.02
@@ -46,6 +49,7 @@ class Parameters:
     peering_onset_s: int = 30
     back_s: int = BACK_MAX_S  # the longest wait for viewers after a repair
     fault_s: int | None = None  # in bad-peering and monsoon-loss; None: that of the scenario
+    peaks: int = 1  # how often the crowd of a peak comes; only the last time is measured
     media3: float = 0.0  # share of the viewers with its rules
     http1: bool = False  # whether viewers have HTTP/1.1 in place of HTTP/2
 
@@ -108,8 +112,14 @@ class Trouble:
         return round(self.demand_before * self.zone_capacity), round(after * self.zone_capacity)
 
     def seconds(self, parameters: Parameters) -> int:
-        """The length of a run."""
+        """The length of the measured part of a run."""
         return parameters.seconds + round(self.recovery * parameters.seconds)
+
+    def lead_s(self, parameters: Parameters) -> int:
+        """When that part begins: at once, or after an earlier peak, at the same point of a segment."""
+        if not self.is_peak or parameters.peaks == 1:
+            return 0
+        return SEGMENT_S * math.ceil((parameters.seconds + _PAUSE_S) / SEGMENT_S)
 
     def media3(self, parameters: Parameters) -> float:
         """The share of the viewers with its rules. Peaks and bad paths have both kinds of players."""

@@ -20,6 +20,7 @@ class System(NamedTuple):
 
 BASELINE = System("baseline", None, is_tuned=False)
 TUNED = System("baseline-tuned", None)
+OVERFLOW = System("baseline-overflow", None, knows_link=True)
 EDGE = System("edge", {})
 TOLD = System("edge-told", {}, knows_link=True)
 NO_PREWARM = System("edge-no-prewarm", {"prewarm.enabled": "false"})
@@ -29,6 +30,7 @@ SYSTEMS = {
     for one in (
         BASELINE,
         TUNED,
+        OVERFLOW,
         EDGE,
         TOLD,
         NO_PREWARM,
@@ -36,3 +38,4 @@ SYSTEMS = {
     )
 }
 DEFAULT_SYSTEMS = (BASELINE.name, TUNED.name, EDGE.name)
+PEAK_SYSTEMS = (*DEFAULT_SYSTEMS, OVERFLOW.name)

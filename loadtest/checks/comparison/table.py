@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from edge.model import ConfigError
 from loadtest.checks.comparison.figures import ALL_AFFECTED, Result, add_seeds
 from loadtest.checks.comparison.scenarios import NO_WORSE, SCENARIOS
-from loadtest.checks.comparison.systems import EDGE, NO_MONSOON
+from loadtest.checks.comparison.systems import EDGE, NO_MONSOON, OVERFLOW, TOLD
 from loadtest.checks.comparison.verdicts import (
     Verdict,
     baseline_pairs,
@@ -16,7 +16,9 @@ from loadtest.checks.comparison.verdicts import (
     judge_path,
     missed_at_peak,
     missed_on_path,
+    pairs,
     path_pairs,
+    told_results,
     worse_figures,
 )
 
@@ -41,6 +43,7 @@ _PEAK_COLUMNS = (
     ("sent", True),
     ("played", True),
     ("back, s", True),
+    ("learned", True),
     ("aims", False),
 )
 _PATH_COLUMNS = (
@@ -98,18 +101,35 @@ def with_results(page: str, results: str, section: str = "results") -> str:
 
 def _aims(results: Sequence[Result]) -> dict[tuple[str, str], str]:
     """The verdicts in words, by scenario and system."""
-    aims = {(name, EDGE.name): _in_words(*pair) for name, pair in baseline_pairs(results).items()}
-    aims |= {(name, EDGE.name): _path_in_words(*pair) for name, pair in path_pairs(results).items()}
+    told = told_results(results)
+    aims = {
+        (name, OVERFLOW.name): _rival_in_words(*pair) for name, pair in pairs(results, OVERFLOW.name).items()
+    }
+    for system in (EDGE.name, TOLD.name):
+        for name, pair in baseline_pairs(results, system).items():
+            aims[name, system] = _in_words(*pair, told.get(name))
+        aims |= {(name, system): _path_in_words(*pair) for name, pair in path_pairs(results, system).items()}
     harms = judge_all_monsoon(results).items()
     return aims | {(name, NO_MONSOON.name): f"edge is no worse: {verdict}" for name, verdict in harms}
 
 
-def _in_words(edge: Result, baseline: Result) -> str:
+def _rival_in_words(edge: Result, rival: Result) -> str:
+    """How `edge` compares with a system that no aim names."""
+    if edge.is_too_slow or rival.is_too_slow:
+        return Verdict.TOO_SLOW
+    worse = worse_figures(edge, rival)
+    words = f"edge is worse in {', '.join(worse)}" if worse else "edge is no worse"
+    if edge.peak and rival.peak and rival.peak.crowd_kbps:
+        words += f"; its crowd has {edge.peak.crowd_kbps / rival.peak.crowd_kbps:.2f} times the bitrate"
+    return words
+
+
+def _in_words(edge: Result, baseline: Result, told: Result | None) -> str:
     verdict, aim = judge(NO_WORSE, edge, baseline), SCENARIOS[edge.scenario].aim
     if edge.peak:
-        verdict = judge_aim(edge, baseline)
+        verdict = judge_aim(edge, baseline, told)
         return (
-            f"missed in {', '.join(missed_at_peak(aim, edge, baseline))}"
+            f"missed in {', '.join(missed_at_peak(aim, edge, baseline, told))}"
             if verdict is Verdict.MISSED
             else verdict
         )
@@ -172,6 +192,7 @@ def _own_cells(result: Result) -> list[str]:
             f"{peak.sent_share:.0%}",
             f"{peak.played_share:.0%}",
             "later" if peak.back_s is None else str(peak.back_s),
+            ", ".join("none" if share is None else f"{share:.0%}" for share in peak.learned_shares),
         ]
     return [
         f"{result.everyone.bitrate_kbps:,.0f}",

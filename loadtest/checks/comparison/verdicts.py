@@ -5,16 +5,20 @@ from enum import StrEnum
 
 from loadtest.checks.comparison.figures import ALL_AFFECTED, UNAFFECTED, Result, add_seeds
 from loadtest.checks.comparison.paths.plan import BACK_MAX_S
-from loadtest.checks.comparison.scenarios import BAD_PEERING, MONSOON_LOSS, NO_WORSE, SCENARIOS
-from loadtest.checks.comparison.systems import BASELINE, EDGE, NO_MONSOON, TUNED
+from loadtest.checks.comparison.scenarios import BAD_PEERING, FIFTH, MONSOON_LOSS, NO_WORSE, SCENARIOS
+from loadtest.checks.comparison.systems import BASELINE, EDGE, NO_MONSOON, TOLD, TUNED
 from loadtest.checks.comparison.topology import VIEWER_RTT_MS
 
 RESOLUTION = 0.001  # of the viewers' time, about 1 s in a run; smaller differences are chance
 # Times to start come in steps of a round trip. One more for most viewers must show; the slowest vary by one.
 _START_P50_MS, _START_P95_MS = VIEWER_RTT_MS / 2, VIEWER_RTT_MS
 _BITRATE_MIN = 0.97  # of the other run's; sessions begin at different points of a segment
-_CROWD_GAIN = 1.3  # in bitrate, where other zones have room
-_PLAYED_MIN = 0.85  # of the bandwidth, beyond the limit
+_CROWD_GAIN = 1.25  # in bitrate, where other zones have room
+_PLAYED_LOSS_MAX = 0.05  # of the bandwidth, beyond the limit and against the baseline
+_LEARNED_ERROR_MAX = 0.15  # of the link
+_SECOND_PEAK_LOSS_MAX = 0.1  # of each figure of `edge-told`
+_TOLD_CROWD_GAIN = 1.3
+_TOLD_PLAYED_MIN = 0.85
 _PEAK_BACK_MAX_S = 60
 _WELL_MAX_S = 45
 _MOVES_MAX = 2
@@ -43,8 +47,12 @@ def worse_figures(edge: Result, other: Result) -> list[str]:
     return [name for name, worse in is_worse.items() if worse]
 
 
-def missed_at_peak(aim: float, edge: Result, baseline: Result) -> list[str]:
-    """The aims that `edge` misses at a peak. With `NO_WORSE`, the lowest bitrate fits for all."""
+def missed_at_peak(aim: float, edge: Result, baseline: Result, told: Result | None = None) -> list[str]:
+    """The aims that `edge`, or the stricter ones that `edge-told` misses at a peak.
+
+    With `NO_WORSE`, the lowest bitrate fits for all. At a second peak, `edge` must also come close to `told`.
+    """
+    is_told = edge.system == TOLD.name
     ours, theirs = edge.peak, baseline.peak
     assert ours
     assert theirs
@@ -52,15 +60,31 @@ def missed_at_peak(aim: float, edge: Result, baseline: Result) -> list[str]:
         is_missed = {name: name != "time to start" for name in worse_figures(edge, baseline)}
         is_missed |= {
             "refusals": ours.refused > 0,
-            "bitrate": ours.crowd_kbps < _CROWD_GAIN * theirs.crowd_kbps,
+            "bitrate": ours.crowd_kbps < (_TOLD_CROWD_GAIN if is_told else _CROWD_GAIN) * theirs.crowd_kbps,
+            "learned limit": not is_told
+            and any(abs((share or 0) - 1) > _LEARNED_ERROR_MAX for share in ours.learned_shares),
+            "second peak": bool(ours.is_second and told and not is_told and _is_far_behind(edge, told)),
         }
     else:
+        played_min = theirs.played_share - _PLAYED_LOSS_MAX if ours.has_long_sessions else 0.0
+        stalled_max = (aim if is_told else FIFTH) * baseline.everyone.interrupted_share
         is_missed = {
-            "stalls": edge.everyone.interrupted_share > aim * baseline.everyone.interrupted_share,
-            "played": ours.played_share < _PLAYED_MIN,
+            "stalls": edge.everyone.interrupted_share > stalled_max,
+            "played": ours.played_share < (_TOLD_PLAYED_MIN if is_told else played_min),
         }
     is_missed["recovery"] = ours.back_s is None or ours.back_s > _PEAK_BACK_MAX_S
     return [name for name, missed in is_missed.items() if missed]
+
+
+def _is_far_behind(edge: Result, told: Result) -> bool:
+    """Whether a bitrate, the played share or the stalls are more than a tenth worse than with a limit that is set."""
+    assert edge.peak
+    assert told.peak
+    stalled_max = (1 + _SECOND_PEAK_LOSS_MAX) * told.everyone.stalled_share + RESOLUTION
+    return edge.everyone.stalled_share > stalled_max or any(
+        getattr(edge.peak, name) < (1 - _SECOND_PEAK_LOSS_MAX) * getattr(told.peak, name)
+        for name in ("crowd_kbps", "elsewhere_kbps", "played_share")
+    )
 
 
 def missed_on_path(edge: Result, baseline: Result | None) -> list[str]:
@@ -93,13 +117,13 @@ def judge_path(edge: Result, baseline: Result | None) -> Verdict:
     return Verdict.MET if baseline else Verdict.NO_BASELINE
 
 
-def path_pairs(results: Sequence[Result]) -> dict[str, tuple[Result, Result | None]]:
+def path_pairs(results: Sequence[Result], system: str = EDGE.name) -> dict[str, tuple[Result, Result | None]]:
     """By scenario with a bad path: the result of `edge`, and that of the baseline which its aims name."""
     found: dict[str, tuple[Result, Result | None]] = {}
     for edge in add_seeds(results):
-        if edge.groups and edge.system == EDGE.name:
+        if edge.groups and edge.system == system:
             baseline = BASELINE if edge.scenario == MONSOON_LOSS.name else TUNED
-            found[edge.scenario] = pairs(results, baseline.name).get(edge.scenario, (edge, None))
+            found[edge.scenario] = pairs(results, baseline.name, system).get(edge.scenario, (edge, None))
     return found
 
 
@@ -117,13 +141,13 @@ def judge(aim: float, edge: Result, baseline: Result) -> Verdict:
     return Verdict.MET if ours <= aim * theirs else Verdict.MISSED
 
 
-def judge_aim(edge: Result, baseline: Result) -> Verdict:
+def judge_aim(edge: Result, baseline: Result, told: Result | None = None) -> Verdict:
     """Whether `edge` meets the aims of its scenario."""
     aim = SCENARIOS[edge.scenario].aim
     verdict = judge(aim, edge, baseline)
     if edge.peak is None or verdict is Verdict.TOO_SLOW:
         return verdict
-    return Verdict.MISSED if missed_at_peak(aim, edge, baseline) else Verdict.MET
+    return Verdict.MISSED if missed_at_peak(aim, edge, baseline, told) else Verdict.MET
 
 
 def judge_monsoon(edge: Result, without: Result) -> Verdict:
@@ -133,10 +157,18 @@ def judge_monsoon(edge: Result, without: Result) -> Verdict:
     return Verdict.MISSED if verdict is Verdict.MET and not is_harmless else verdict
 
 
-def judge_all(results: Sequence[Result]) -> dict[str, Verdict]:
-    """For each scenario that has run with both `edge` and the baseline: whether `edge` meets its aim."""
-    verdicts = {name: judge_aim(*pair) for name, pair in baseline_pairs(results).items()}
-    return verdicts | {name: judge_path(*pair) for name, pair in path_pairs(results).items()}
+def judge_all(results: Sequence[Result], system: str = EDGE.name) -> dict[str, Verdict]:
+    """For each scenario that has run with both a system and the baseline: whether the system meets its aim."""
+    told = told_results(results)
+    verdicts = {
+        name: judge_aim(*pair, told.get(name)) for name, pair in baseline_pairs(results, system).items()
+    }
+    return verdicts | {name: judge_path(*pair) for name, pair in path_pairs(results, system).items()}
+
+
+def told_results(results: Sequence[Result]) -> dict[str, Result]:
+    """By scenario: the result of `edge-told`, if it has run with the seeds of `edge`."""
+    return {name: told for name, (_, told) in pairs(results, TOLD.name).items()}
 
 
 def judge_all_no_worse(results: Sequence[Result]) -> dict[str, Verdict]:
@@ -149,17 +181,17 @@ def judge_all_monsoon(results: Sequence[Result]) -> dict[str, Verdict]:
     return {name: judge_monsoon(*pair) for name, pair in pairs(results, NO_MONSOON.name).items()}
 
 
-def baseline_pairs(results: Sequence[Result]) -> dict[str, tuple[Result, Result]]:
+def baseline_pairs(results: Sequence[Result], system: str = EDGE.name) -> dict[str, tuple[Result, Result]]:
     """By scenario: the results of `edge` and of the tuned baseline, or of the plain one if only that has run."""
     has_tuned = {result.scenario for result in results if result.system == TUNED.name}
     others = [result for result in results if result.scenario not in has_tuned]
-    return pairs(others, BASELINE.name) | pairs(results, TUNED.name)
+    return pairs(others, BASELINE.name, system) | pairs(results, TUNED.name, system)
 
 
-def pairs(results: Sequence[Result], other: str) -> dict[str, tuple[Result, Result]]:
+def pairs(results: Sequence[Result], other: str, system: str = EDGE.name) -> dict[str, tuple[Result, Result]]:
     """By scenario: the results of `edge` and of another system, if both have run with the same seeds."""
     by_run = {(one.scenario, one.system): one for one in add_seeds(results)}
-    found = {name: (by_run.get((name, EDGE.name)), by_run.get((name, other))) for name in SCENARIOS}
+    found = {name: (by_run.get((name, system)), by_run.get((name, other))) for name in SCENARIOS}
     return {
         name: (ours, theirs)
         for name, (ours, theirs) in found.items()

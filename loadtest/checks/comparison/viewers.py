@@ -4,6 +4,7 @@ The comparison talks to it through files beside FILE, which has the `Audience`.
 """
 
 import asyncio
+import signal
 import sys
 import time
 from pathlib import Path
@@ -18,7 +19,7 @@ from loadtest.load.scenario.load import parse
 
 CROWD_S = 10
 LEAVE_S = 2
-_WAIT_S = 600.0  # for the start, and for the end of the other zones
+_WAIT_S = 600.0  # for the start
 _SCENARIO = """
 for_s = {seconds}
 audience = {{ peak = {peak}, start = {start}, session_s = {session_s} }}
@@ -119,7 +120,7 @@ def _main(files: Files) -> None:
     setting = _setting(msgspec.json.decode(files.audience.read_bytes(), type=Audience))
     report = asyncio.run(drive(setting, lambda *_: None, _CommonStart(files)))
     write_whole(files.report, msgspec.json.encode(report))
-    time.sleep(_WAIT_S)  # the comparison takes a program that ends for a failure
+    signal.pause()  # the comparison takes a program that ends for a failure
 
 
 if __name__ == "__main__":

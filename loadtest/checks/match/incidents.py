@@ -2,7 +2,7 @@
 
 import asyncio
 import json
-import re
+import time
 from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import NamedTuple
@@ -98,13 +98,13 @@ async def _restart(scene: Scene) -> None:
 
 async def _change_settings(scene: Scene) -> None:
     file = scene.deployment.description
-    before = file.read_text()
-    capacity = int(re.findall(r"capacity = (\d+)", before)[0]) + 1
-    file.write_text(re.sub(r"capacity = \d+", f"capacity = {capacity}", before))
+    label = str(time.time_ns())  # it changes nothing that a node does
+    hosts = file.read_text().partition("\n[settings]")[0]
+    file.write_text(f'{hosts}\n[settings]\nnode.tags = {{ changed = "{label}" }}\n')
     await _apply_description(scene.deployment)
     members = json.loads(await scene.deployment.get(scene.host, "/v1/members"))["members"]
-    if any((member["load"] or {}).get("capacity") != capacity for member in members):
-        raise StepError("not all nodes have the new capacity")
+    if any(member["tags"].get("changed") != label for member in members):
+        raise StepError("not all nodes have the new tag")
 
 
 async def _renew_certificate(scene: Scene) -> None:

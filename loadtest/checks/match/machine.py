@@ -30,6 +30,12 @@ ln -sf /opt/edge/bin/edge /usr/local/bin/edge
 ln -s /mnt/tools/haproxy3 /usr/haproxy3
 cp /mnt/tools/bin/haproxy3 /usr/sbin/haproxy
 ip route change $(ip route show default | sed "s/congctl cubic//")  # `edge tune-tcp` would keep that
+# A node's memory grows until its caches are full, which would take longer than a match. Only then can a leak be seen.
+for unit in edge edge-nginx; do
+  mkdir -p /etc/systemd/system/$unit.service.d
+  printf '[Service]\\nEnvironment=EDGE_CACHE_MEMORY_BYTES=16MiB EDGE_NGINX_MAX_BYTES=64MiB\\n' \\
+    >/etc/systemd/system/$unit.service.d/small-caches.conf
+done
 """
 _KILL_S = 10.0
 
@@ -62,7 +68,7 @@ class Machine:
         await retry(lambda: self.ask("systemctl is-active multi-user.target"), 0.5)
 
     async def provision(self) -> None:
-        """Give it an empty virtual environment, and HAProxy 3."""
+        """Give it an empty virtual environment, HAProxy 3, and small caches."""
         await self.ask(_PROVISION.format(version=sysconfig.get_python_version()))
 
     async def cut_power(self) -> None:

@@ -8,6 +8,7 @@ import signal
 import subprocess
 import sys
 import time
+from collections import Counter
 from contextlib import ExitStack
 from unittest.mock import patch
 
@@ -22,11 +23,12 @@ from loadtest.checks.comparison.deployment import PROGRAMS, Deployment, deploy
 from loadtest.checks.comparison.paths.plan import HOST
 from loadtest.checks.comparison.run import Run, run_together
 from loadtest.checks.comparison.scenarios import SCENARIOS, Parameters
-from loadtest.checks.comparison.systems import BASELINE, TUNED
+from loadtest.checks.comparison.systems import BASELINE, OVERFLOW, TUNED
 from loadtest.checks.comparison.topology import (
     BACKUP_ORIGIN,
     CACHES,
     ORIGIN,
+    STREAM_PATH,
     TROUBLED,
     ZONES,
     read_ladder,
@@ -212,6 +214,43 @@ def test_each_session_comes_from_a_network_of_its_own(tmp_path, http1):
     assert 0.2 < outcome.peak.sent_share < 1.2  # the limited links have carried it
 
 
+async def test_overflow_spreads_new_sessions_above_its_limit_and_redirects_only_once(start_baseline):
+    async def begin(number, query=""):
+        """The URLs that a new session in Mumbai requests."""
+        ticket = Ticket(access, 0, address=address_in(TROUBLED.network.address, number))
+        async with ticket.create_client(()) as client:
+            response = await client.get(zone_url(TROUBLED) + STREAM_PATH + query, raise_for_status=True)
+            assert b"#EXTM3U" in await response.read()
+            return [hop.url for hop in (*response.history, response)]
+
+    rival = start_baseline("peak-5x", OVERFLOW)  # its limit is 9
+    access = rival.connect_viewers(TROUBLED, http1=False)
+    sessions = await asyncio.gather(*map(begin, range(39)))
+    zones = Counter(urls[-1].host for urls in sessions)
+    assert zones == {zone.balancer.address: pytest.approx(13, abs=1) for zone in ZONES}
+    assert max(map(len, sessions)) == 2
+    assert {
+        len(urls)
+        for urls in await asyncio.gather(*(begin(50 + number, "?overflow=1") for number in range(5)))
+    } == {1}
+    await asyncio.sleep(7)  # all have left
+    assert {len(urls) for urls in await asyncio.gather(*map(begin, range(9)))} == {1}
+
+
+def test_a_second_peak_has_the_same_sessions_and_only_its_own_figures(tmp_path):
+    run = Run(SCENARIOS["peak-2x"], BASELINE, 1)
+    [first] = run_together([run], Parameters(seconds=12), tmp_path / "one")
+    [second] = run_together([run], Parameters(seconds=12, peaks=2), tmp_path / "two")
+    earlier = json.loads(
+        (tmp_path / "two/peak-2x/baseline/1/mumbai-viewers-first-peak.report.json").read_text()
+    )
+    assert earlier["counts"]["sessions"] > 20
+    assert second.everyone.sessions == first.everyone.sessions
+    assert second.origin_requests == pytest.approx(first.origin_requests, rel=0.3)
+    assert second.peak.sent_share == pytest.approx(first.peak.sent_share, rel=0.5)
+    assert (first.peak.is_second, second.peak.is_second) == (False, True)
+
+
 async def test_loss_drops_single_packets_until_the_repair(start_baseline):
     async def download():
         """The bytes that came, and the packets and bytes that were dropped."""
@@ -298,6 +337,9 @@ def test_resume_keeps_the_runs_that_can_be_judged(tmp_path, monkeypatch):
     assert "other parameters" in str(invoke("--resume", "--seconds=5").exception)
     assert "no worse: met" in invoke("--resume").stdout
     assert started[9:] == [("edge", 2)]
+    assert "baseline-overflow" not in dict(started)
+    invoke("peak-2x")
+    assert "baseline-overflow" in dict(started)
 
 
 def test_command_says_what_it_needs(monkeypatch):
