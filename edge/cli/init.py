@@ -251,7 +251,6 @@ def _print_next_steps(folder: Path, state: Path, units: list[str], defaults: lis
         terminal = f"edge nginx --config {settings} &\n     {terminal}"
     # The service may write to the folder, so what root will read must leave it first.
     steps = [
-        "Before a large event, set admission.kbps and node.capacity: by default, a node admits 1,000 viewers.",
         f"Copy {CLUSTER_KEY} to the same directory on every other node, then run `edge init` there.",
         f"""Turn on BBR, which keeps viewers' bitrate under packet loss:
      sudo install -m 644 {sysctl} /etc/sysctl.d/

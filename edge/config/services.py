@@ -265,7 +265,7 @@ class Service:
         ),
     ] = ""
     steering: Annotated[
-        bool, setting("Whether its playlists get content steering, if steering.enabled (true or false).")
+        bool, setting("Whether its playlists get content steering, if steering is on (true or false).")
     ] = True
     prewarm: Annotated[
         bool, setting("Whether its popular objects are prefetched, if prewarm.enabled (true or false).")

@@ -10,13 +10,17 @@ from edge.config.values import setting
 class SteeringConfig:
     """Content steering. While it is off, players that still ask get 410, which ends steering for them."""
 
-    enabled: Annotated[
-        bool,
-        setting(
-            "Tell players that support content steering which nodes to use (true or false). They then "
-            "change nodes without a redirect. Set it alike on all nodes."
-        ),
-    ] = False
+    enabled: (
+        Annotated[
+            bool,
+            setting(
+                "Tell players that support content steering which nodes to use (true or false). Set it alike on "
+                "all nodes. Default: only if there is a choice, and the viewer has come by a URL of the nodes.",
+                examples=["true"],
+            ),
+        ]
+        | None
+    ) = None
     shards: Annotated[
         int,
         setting(
@@ -37,12 +41,12 @@ class SteeringConfig:
             ge=1,
             le=3600,
         ),
-    ] = 30
+    ] = 10
     server: Annotated[
         str,
         setting(
             "URL without a path that players ask, e.g. of a Service. It keeps them steered when a node "
-            "fails. Default: the node that served the playlist.",
+            "fails. Default: one of the nodes.",
             max_length=256,
             pattern=r"^(https?://[^/\s\"]+)?$",
             title="a URL without a path",

@@ -162,7 +162,6 @@ class Demo:
             "routing-places-file": str(places),
             "routing-trusted-proxies": HOST,
             "steering-enabled": "true",
-            "steering-ttl-s": "10",
             # Nodes differ only in their port, which a clone keeps. So a player reaches only those in its playlist.
             "steering-pathways": str(len(self.nodes)),
             "admin-bind": f"{HOST}:{ports.admin}",

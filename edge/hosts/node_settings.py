@@ -19,7 +19,7 @@ PUBLIC_PORT = 7780
 DNS_PORT = 53
 _SEEDS_PER_ZONE = 2  # so that a further node changes nothing for the others
 _SEEDS_MAX = 64
-_RECOMMENDED = {"node.drain_s": 5, "steering.enabled": True, "steering.ttl_s": 10}
+_RECOMMENDED = {"node.drain_s": 5}
 _HEAD = "# Written by `edge init`. Change the cluster's description, and not this file."
 
 

@@ -73,6 +73,16 @@ class Request(Struct, frozen=True, eq=False, gc=False):
         return self.headers.get("User-Agent", "")
 
     @property
+    def way_here(self) -> tuple[bool, bool, bool]:
+        """Whether it shows signs of a CDN, of a proxy, and of TLS at the viewer. Anybody can send these signs."""
+        headers = self.headers
+        return (
+            "CDN-Loop" in headers or "Via" in headers,
+            self.is_proxied or "X-Forwarded-For" in headers or "Forwarded" in headers,
+            "https" in (self.scheme, headers.get("X-Forwarded-Proto")),
+        )
+
+    @property
     def viewer_path(self) -> str:
         """`path` as the viewer knows it."""
         return self.path.removeprefix(self.scope)

@@ -58,8 +58,8 @@ class Sessions:
         if isinstance(found, Admission):
             if start.ladder:
                 found.listed_kbps = self.enforcer.listed_kbps(request)
-            if start.is_steerable and not (found.node or found.steering):
-                found.steering = self.steering.plan(request, start.format)
+            if start.is_steerable and not found.steering:
+                found.steering = self.steering.plan(request, start.format, chosen=found.node)
         return found
 
     def send_elsewhere(self, request: Request) -> Response:

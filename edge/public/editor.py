@@ -72,7 +72,9 @@ class Editor:
             ladder = read_ladder(without_directives(request.key.target), body)
             range_kbps = ladder.range_kbps
         needs_node = request.is_routed and not (request.marks and request.marks.node)
-        is_steerable = _is_editable(response) and not self._route_of(request, form)
+        is_steerable = _is_editable(response)
+        if self._route_of(request, form):  # steering replaces the route, so it must not fail
+            is_steerable &= needs_node and isinstance(body, bytes) and self._takes_steering(body, form)
         may_move = is_steerable and self._has_zone_address and not is_reload(request)
         return SessionStart(
             form,
@@ -98,7 +100,7 @@ class Editor:
         """
         stored = response.stored
         original = response.body
-        node = admission.node
+        node = "" if admission.steering else admission.node
         if stored and "Location" in response.headers:
             self._edit_location(request, response, token)
         if stored is None or not (form := stored.format) or not _is_editable(response):
@@ -110,7 +112,7 @@ class Editor:
         if token and form in HLS and b"#EXT-X-DEFINE:" in body and token.for_segments:
             body = self._without_variables(request, body, form, has_path_token=bool(folder))
             response.is_personal |= variables.passed_values(request.query) != ""
-        route = route_of(node) if node else self._route_of(request, form)
+        route = "" if admission.steering else route_of(node) if node else self._route_of(request, form)
         leaves_route = request.is_routed and not route
         # Below the BaseURLs of several nodes, no one prefix would be right.
         if form is Format.MPD and not route:

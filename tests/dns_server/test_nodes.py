@@ -160,13 +160,15 @@ async def test_a_server_whose_main_process_hangs_leaves_queries_to_the_others(zo
 
 
 async def begin_session(http, node, address, fields=""):
-    """The host that a viewer at the entry is redirected to; empty if the node serves them."""
+    """The host that a viewer at the entry is redirected or steered to; empty if the node keeps them."""
     url, headers = (
         f"{node.member.public}/v1/route/live/main.m3u8{fields}",
         {"Host": DOMAIN, "X-Forwarded-For": address},
     )
     response = await fetch(http, url, headers=headers, allow_redirects=False)
     assert response.status in (200, 302)
+    if moved := re.search(rb"/v1/steering/hls/(\w+)/\d+/start", response.body):
+        return f"{moved[1].decode()}.{DOMAIN}"
     return response.headers.get("Location", "//").split("/")[2]
 
 

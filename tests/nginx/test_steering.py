@@ -150,3 +150,16 @@ async def test_during_a_reroute_each_provider_gets_its_own_manifest(site, runnin
     for _ in range(15):
         assert await first_pathways() == ["delhi", "pune"]
         await asyncio.sleep(0.1)
+
+
+async def test_viewer_behind_a_cdn_does_not_get_the_steered_playlist_of_another(site, running, origin):
+    del site.settings["steering__enabled"]
+    site.settings["public__advertise"] = "http://a.cdn.test"
+    origin.serve("/live/all.m3u8", b"#EXTM3U\n#EXT-X-STREAM-INF:BANDWIDTH=800000\nlow.m3u8\n")
+    node = await site.start_node(running)
+    await running.start("goa", node__zone="west", public__advertise="http://b.cdn.test")
+    await until(lambda: nodes_for_viewers(node) == 2 and node.serving.steering.shards.table.has_choice)
+    path = "/v1/route/live/all.m3u8?edge-shard=1"
+    for _ in range(3):
+        assert b"STEERING" in (await site.get(path, Host="a.cdn.test")).body
+        assert b"STEERING" not in (await site.get(path, Host="a.cdn.test", Via="1.1 cdn")).body

@@ -6,6 +6,8 @@ must have, in the step that says what to do. Empty these tables after a release.
 
 CHANGES = {
     "setting.node.capacity": "`node.capacity`",
+    "setting.steering.enabled": "`steering.enabled`",
+    "setting.steering.ttl_s": "`steering.ttl_s`",
     "setting.node.tags": "`node.tags`",
     "value.config.node.tags": "`node.tags`",
     "printed edge cdns add 2": "--checks-access",

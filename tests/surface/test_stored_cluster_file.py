@@ -25,6 +25,12 @@ def test_nodes_keep_their_keys_and_settings(release, tmp_path):
     for name in NODES:
         then, folder = settings_in(stored / f"{name}.toml"), tmp_path / name / "etc/edge"
         assert load(Source(then, "{path}")).node.name == name
-        assert then.items() <= settings_in(folder / "edge.toml").items()
+        now = settings_in(folder / "edge.toml")
+        steering = load(Source(now, "{path}")).steering  # its defaults stand for these two settings
+        assert (then.pop("steering.enabled"), then.pop("steering.ttl_s")) == (
+            steering.enabled is None,
+            steering.ttl_s,
+        )
+        assert then.items() <= now.items()
         for key in ("cluster.key", "admin.token", "keys.json"):
             assert (folder / key).read_bytes() == (stored / "keys" / key).read_bytes()

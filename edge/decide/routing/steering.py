@@ -45,7 +45,7 @@ class SteeringPolicy:
 
     shards: int = 16
     pathways: int = 4
-    ttl_s: int = 30
+    ttl_s: int = 10
     load_bound: float = 1.25  # a node hands over shards above this multiple of its zone's mean load
     full_load: float = 1.0
     hysteresis: float = 0.1  # the load must fall by this much before handed over shards return
@@ -178,6 +178,12 @@ class SteeringTable:
             elif node.load and node.load.value.capacity:  # a node with capacity 0 never serves viewers
                 self._draining.append(node)
         self._zones = {zone: _Zone(nodes, policy) for zone, nodes in by_zone.items()}
+
+    @functools.cached_property
+    def has_choice(self) -> bool:
+        """Whether the cluster has more than one URL for viewers, alive or not."""
+        serving = (node for node in self._nodes if not node.load or node.load.value.capacity)
+        return len({node.member.viewer_url for node in serving if node.member.public}) > 1
 
     def has_zone(self, zone: str) -> bool:
         """Whether the cluster has nodes in a zone, alive or not."""

@@ -93,7 +93,7 @@ class WorkerServer:
         if self.answer_auth_request and head.path == AUTHORIZE_PATH:
             return self.answer_auth_request(request)
         steering = self.setup.config.steering
-        shard = shard_number(request, steering.shards, _RNG) if steering.enabled else 0
+        shard = 0 if steering.enabled is False else shard_number(request, steering.shards, _RNG)
         return replace(request, relay=Relay(self.counter.traffic.is_watching(request), shard))
 
     def _pass_gate(self, request: Request, epoch: int) -> Transaction:

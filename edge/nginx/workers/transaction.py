@@ -72,7 +72,7 @@ class Transaction:
         assert request.relay
         if Vary.PLACE in vary:
             key += (locator.place(request), request.relay.is_watching, was_just_moved(request.query))
-            key += (request.is_routed and place_in_query(request.query), is_reload(request))
+            key += (request.is_routed and place_in_query(request.query), is_reload(request), request.way_here)
         if Vary.SHARD in vary:
             key += (request.relay.shard,)
         if Vary.FIELDS in vary:

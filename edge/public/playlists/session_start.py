@@ -43,7 +43,7 @@ class Admission:
     """How the playlist of an admitted viewer is to be edited."""
 
     lease: Lease | None = None
-    node: str = ""  # that a viewer at `/v1/route/<path>` is to stay with
+    node: str = ""  # that a viewer at `/v1/route/<path>` is to stay with, unless they are steered
     listed_kbps: int | None = None  # higher renditions are removed
     steering: SteeringPlan | None = None
 

@@ -33,6 +33,7 @@ from edge.playlists.parse import Format
 from edge.playlists.steered_hls import DEFAULT_PATHWAY, Pathway, SteeringInfo, clone_base_id
 from edge.public.playlists.session_start import SteeringPlan
 from edge.public.routing.cdns import CdnRedirects
+from edge.public.routing.reach import can_reach, is_local
 from edge.public.routing.route_query import place_in_query
 from edge.public.routing.shards import QUERY, STORED_S, Shards, is_reload, shard_number
 from edge.public.routing.steering_reports import PATHWAY_PREFIX, RerouteReports
@@ -82,7 +83,8 @@ class SteeringApi:
         cdns: CdnRedirects,
         reroutes: Reroutes,
     ) -> None:
-        self.enabled = config.enabled
+        self.enabled = config.enabled is not False
+        self._is_forced = config.enabled is True  # also for viewers who may not reach the nodes
         self.manifests = dict.fromkeys(FORMATS, 0)  # sent by this process
         self.refused = dict.fromkeys(_REFUSALS, 0)  # requests, by reason
         self.shards = shards  # have the order of nodes
@@ -130,17 +132,23 @@ class SteeringApi:
         # Only the normal path is stored by caches in front, so that all players share one copy.
         return Response(200, headers, body, is_personal=request.raw_path != manifest_id.path, lease=lease)
 
-    def plan(self, request: Request, form: Format, later: Member | None = None) -> SteeringPlan | None:
+    def plan(
+        self, request: Request, form: Format, later: Member | None = None, chosen: str = ""
+    ) -> SteeringPlan | None:
         """The steering for a multivariant playlist or an MPD; None if it gets none.
 
         `later` is a node in another zone at which the session is to continue. The viewer then plays the first seconds
         at this node's zone address, and the next manifest moves them. The result is None if steering would not lead
-        them to the zone address of `later`.
+        them to the zone address of `later`. `chosen` is a node without a zone address that routing has chosen.
         """
-        if not (self.enabled and request.key.service.steering):
+        node = self._view().node(chosen) if chosen else None
+        if not (self.enabled and request.key.service.steering) or (chosen and self._zone_url()):
             return None
+        if node and node.member.isp and self._locator.place(request, place_in_query(request.query)).isp:
+            return None  # the order of a shard ignores providers
         number = shard_number(request, self.shards.policy.shards, self._rng)
-        zone = later.zone if later else self._zone_of_session(request, number)
+        target = node.member if node else later
+        zone = target.zone if target else self._zone_of_session(request, number)
         if not (zone and self.shards.table.has_zone(zone)):
             zone = self._view().own_zone
         shard = Shard(zone, number)
@@ -157,13 +165,17 @@ class SteeringApi:
         shares_token = form is Format.MPD and token_in_uri(request) != ""
         fallbacks = () if shares_token else self._fallbacks(shard, request.path)
         pathways = tuple(Pathway(pathway.node, pathway.url) for pathway in steering.pathways)
-        server_uri = self._server_uri(manifest_id, steering)
+        if not self._helps(request, pathways, has_cdns=bool(fallbacks)):
+            return None
+        # Such a session depends only on its preferred pathway, and not on the server that has begun it.
+        is_detached = bool(self._zone_url()) or request.is_routed
+        server_uri = self._server_uri(manifest_id, steering, is_detached=is_detached)
         path, _, query = request.public_target(request.path).partition("?")
         query = f"{query}&{QUERY}={shard.number}".lstrip("&")  # a reloaded MPD keeps its shard
         return SteeringPlan(
             SteeringInfo(server_uri, pathways + fallbacks, self._clone_bases(pathways)),
             path,
-            tuple(f"{url}{path}?{query}" for url in self._mpd_servers(order)),
+            tuple(f"{url}{path}?{query}" for url in self._mpd_servers(order, is_detached=is_detached)),
             _reason_header(manifest_id, steering),
         )
 
@@ -171,6 +183,15 @@ class SteeringApi:
         """The names of the other CDNs to which players can be rerouted. One for failover waits until nodes fail."""
         states = self._cdns.selector.states if self.enabled else ()
         return [state.cdn.name for state in states if state.is_fallback and state.cdn.role == "overflow"]
+
+    def _helps(self, request: Request, pathways: tuple[Pathway, ...], *, has_cdns: bool) -> bool:
+        """Whether the viewer has a choice and can use it, or else gets steering because it is turned on for all."""
+        if self._is_forced and (self._zone_url() or not request.is_routed):
+            return True
+        me = self._view().me
+        if me is None or not (has_cdns or self.shards.table.has_choice):
+            return False
+        return can_reach(request, me.member, [pathway.url for pathway in pathways])
 
     def _zone_of_session(self, request: Request, number: int) -> str:
         """The zone of the viewer's shard; "" for that of this node."""
@@ -200,7 +221,7 @@ class SteeringApi:
         reason = f"rerouted to {target.name}; {order.reason}" if target else order.reason
         return replace(order, ttl_s=reroute.ttl_s(order.ttl_s), reason=reason)
 
-    def _server_uri(self, manifest_id: ManifestId, steering: SteeringAnswer) -> str:
+    def _server_uri(self, manifest_id: ManifestId, steering: SteeringAnswer, *, is_detached: bool) -> str:
         """The URL at which a player gets its first manifest; only a path if the playlist's own server will do.
 
         The manifest is not embedded as a `data:` URI, because Media3 and pages with a strict policy cannot load that.
@@ -210,20 +231,20 @@ class SteeringApi:
             server = (
                 self._server or preferred
             )  # dash.js would resolve a mere path against the URL of its page
-        elif self._zone_url():
+        elif is_detached:
             server = preferred  # the player needs that connection anyway
         else:
             server = self._server
         return server + manifest_id.path
 
-    def _mpd_servers(self, steering: SteeringAnswer) -> list[str]:
+    def _mpd_servers(self, steering: SteeringAnswer, *, is_detached: bool) -> list[str]:
         """Where players reload a live MPD; "" is where they got it.
 
         Most players prefer the first. Media3 before 1.11 uses only the last, so the list ends with a preferred one too.
         """
         urls = [pathway.url for pathway in steering.pathways]
         # Not "" at a zone address: a player that knew a zone by two names would wait twice for it when it is lost.
-        preferred = urls[0] if self._zone_url() else self._server
+        preferred = urls[0] if is_detached else self._server
         servers = list(dict.fromkeys((self._server or preferred, *urls)))
         return servers if servers[-1] == preferred else [*servers, preferred]
 
@@ -237,12 +258,13 @@ class SteeringApi:
     def _reload_uri(self, manifest_id: ManifestId, steering: SteeringAnswer, *, moves: bool) -> str:
         """Where players request the next manifest: here, or at the preferred node after a move or a drain.
 
-        Shaka Player cannot use a relative URL.
+        A host cannot report its own loss, so its players ask another one. Shaka Player cannot use a relative URL.
         """
         node = self._view().me
-        url = (
-            node.member.viewer_url if node and node.takes_viewers and not moves else steering.pathways[0].url
-        )
+        preferred, *others = (pathway.url for pathway in steering.pathways)
+        url = node.member.viewer_url if node and node.takes_viewers and not moves else preferred
+        if url == preferred and others and not (moves or self._zone_url() or is_local(url)):
+            url = others[:2][-1]  # not the second, at which the players will play next
         return (self._server or url) + manifest_id._replace(is_start=False).path
 
     def _clone_bases(self, pathways: tuple[Pathway, ...]) -> tuple[Pathway, ...]:

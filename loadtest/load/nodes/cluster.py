@@ -27,7 +27,6 @@ DRAIN_MAX_S = 15.0
 FIRST_HOST = 10  # 127.0.0.10 and on
 SPARE_CAPACITY = 2.0  # capacity over viewers, so that the other nodes can take over those of a dead one
 _CAPACITY_MIN = 16
-_STEERING_TTL_S = 10  # test runs are short
 
 
 @dataclass(frozen=True, slots=True)
@@ -205,5 +204,4 @@ def _city_settings(number: int, count: int, capacity: float, cities: Sequence[Ci
         "node.region": city.region,
         "node.capacity": str(max(_CAPACITY_MIN, math.ceil(capacity * share))),
         "steering.enabled": "true",
-        "steering.ttl_s": str(_STEERING_TTL_S),
     }

@@ -34,7 +34,9 @@ def test_a_node_is_told_no_numbers_and_has_a_state_folder(scenario, tmp_path):
     sources = sources_of(EDGE, scenario, tmp_path)
     given = places_of_settings(*sources)
     assert "node.capacity" not in given
-    assert not [path for path in given if path.startswith(("admission.", "quality.", "prewarm."))]
+    assert not [
+        path for path in given if path.startswith(("admission.", "quality.", "prewarm.", "steering."))
+    ]
     assert load(*sources).node.state_path == str(tmp_path / NODE.name)
 
 

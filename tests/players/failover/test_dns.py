@@ -197,7 +197,10 @@ async def test_one_name_leads_to_the_nearest_zone_that_works(tmp_path, speed_lim
 
 @pytest.mark.nightly
 async def test_without_steering_players_play_again_once_the_name_leads_to_another_zone(tmp_path):
-    async with three_zones(tmp_path) as centre, run_browser(centre, {}) as open_viewer:
+    async with (
+        three_zones(tmp_path, steering_enabled="false") as centre,
+        run_browser(centre, {}) as open_viewer,
+    ):
         await until(lambda: all_are_served_at_home(centre))
         ffmpegs = {name: Ffmpeg(centre, name) for name in NAMES}
         players = {f"ffmpeg at {name}": one.plays_after for name, one in ffmpegs.items()}

@@ -107,14 +107,14 @@ class Viewer:
 
 
 @asynccontextmanager
-async def run_browser(centre, names):
+async def run_browser(centre, names, scheme="https"):
     """Yields a function that opens a `Viewer`. `names` has the address of each host name."""
     program = centre.folder / "chromium"
     command = shlex.join([*centre.network.command_prefix(VIEWERS), shutil.which(CHROMIUM)])
     program.write_text(f'#!/bin/sh\nexec {command} "$@"\n')
     program.chmod(0o755)
     rules = ",".join(f"MAP {name} {address}" for name, address in names.items())
-    async with open_browser(program, rules, centre.origin.url, "https") as open_viewer:
+    async with open_browser(program, rules, centre.origin.url, scheme) as open_viewer:
         yield open_viewer
 
 

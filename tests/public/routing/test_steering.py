@@ -68,7 +68,7 @@ async def test_manifest_lists_nodes_of_the_zone_first(nodes, http, form, content
     assert set(manifest["PATHWAY-PRIORITY"][:2]) == {"pune", "goa"}
     assert manifest["PATHWAY-PRIORITY"][2:] == ["delhi", "."]
     assert manifest["RELOAD-URI"] == f"{nodes['delhi'].member.public}/v1/steering/{form}/west/3"
-    assert 22 <= manifest["TTL"] <= 38
+    assert 8 <= manifest["TTL"] <= 12
     clones = {one["ID"]: (one["BASE-ID"], one["URI-REPLACEMENT"]) for one in manifest["PATHWAY-CLONES"]}
     ports = {name: nodes[name].member.public.rpartition(":")[2] for name in ZONES}
     hosts = {name: f"127.0.0.1:{ports[name]}" if form == "dash" else "127.0.0.1" for name in ZONES}
@@ -193,7 +193,7 @@ async def test_failed_node_is_removed(running, nodes, http):
 
 
 async def test_disabled_steering_responds_with_gone(running, http):
-    viewer = viewer_of(await running.start("pune"), http)
+    viewer = viewer_of(await running.start("pune", steering__enabled="false"), http)
     assert (await viewer.get("/v1/steering/hls/pune/1")).status == 410
     assert (await viewer.get(MAIN)).body == MULTIVARIANT
 
