@@ -68,6 +68,8 @@ class RequestCounter:
                 sent=sent,
                 is_copy=not done.session and sent.track.segment_s > 0 and done.is_whole,
             )
+            if done.wants_media:
+                self.traffic.viewers.idle.on_media(viewer, now)
             if done.status < _FAILED_FROM:
                 self.count_for_stream(viewer, done.target, done.size_bytes, now)
             else:

@@ -118,3 +118,10 @@ def client_network(address: str) -> str:
         return address
     version, number = parsed
     return str(ipaddress.IPv4Address(number)) if version == 4 else f"{number >> 64:x}/64"
+
+
+def wider_network(network: str, steps: int = 1) -> str:
+    """A name for the range around a `client_network`. Each step takes 8 bits off with IPv4, and 16 with IPv6."""
+    if network.endswith("/64"):
+        return network[: -3 - 4 * steps] + "/"
+    return network.rsplit(".", steps)[0] + "."

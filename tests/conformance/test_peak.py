@@ -15,7 +15,7 @@ from edge.config import TOKEN_FIELD
 from edge.state.overload.traffic import ServedNow
 from programs import run_edge
 from public.signing.signer import HOST, Signer
-from public.stream import HLS, MAIN, MULTIVARIANT
+from public.stream import HLS, LOW, MAIN, MEDIA, MULTIVARIANT
 from wait import until
 
 DASH = "/live/main.mpd"
@@ -55,6 +55,28 @@ async def test_nobody_is_refused_until_the_lowest_rendition_does_not_fit(subject
     answers = [await begin(subject, path) for _ in range(20)]
     assert {answer.status for answer in answers} == {503}
     assert len({answer.headers["Retry-After"] for answer in answers}) > 3
+
+
+async def test_without_a_count_a_node_admits_any_number_and_caps_nobody(subject, monkeypatch):
+    mock = MockAudience(subject, monkeypatch)
+    mock.viewers = 40_000
+    await until(lambda: mock.overload.judge.load.streams == 40_000)
+    await asyncio.sleep(1.5)
+    assert (await begin(subject)).status == 200
+    assert (mock.overload.judge.bandwidth.kbps, subject.node.monsoon.shortages) == (None, [])
+
+
+@pytest.mark.nightly(but="embedded")
+@pytest.mark.parametrize("settings", [{"node__capacity": "40", "routing__trusted_proxies": "127.0.0.1"}])
+@pytest.mark.parametrize(("path", "status"), [(LOW, 200), ("/live/7.m4s", 503), ("/live/no-suffix", 503)])
+async def test_only_sessions_that_request_media_keep_a_node_full(subject, origin, path, status):
+    origin.serve(path, MEDIA if path == LOW else b"media", HLS if path == LOW else {})
+    for _ in range(4):
+        await asyncio.sleep(3.6)
+        for number in range(60):
+            await subject.get(path, CMCD_Session=f'sid="s-{number}"', X_Forwarded_For=f"10.{number}.0.1")
+    await asyncio.sleep(1)
+    assert (await begin(subject)).status == status
 
 
 @pytest.mark.parametrize("settings", [SETTINGS | {"node__capacity": "20"}, {"node__capacity": "20"}])

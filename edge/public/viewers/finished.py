@@ -15,6 +15,7 @@ from edge.state.orders.revocations import Holder
 
 # The viewer was redirected or refused. 444 is nginx's status for a connection that it has closed.
 _NOT_SERVED = frozenset({302, 307, 400, 403, 414, 444, 503})
+_SERVER_ERRORS_FROM = 500
 _MEDIA_SENT = frozenset({200, 206})
 _NO_HOLDER = Holder()
 
@@ -79,6 +80,16 @@ class Finished(Struct, gc=False):
     def segment(self) -> str | None:
         """The target, if a segment was sent. Only these count for popularity."""
         return self.target if self.kind is Kind.SEGMENT and self.status in _MEDIA_SENT else None
+
+    @property
+    def wants_media(self) -> bool:
+        """Whether media was sent, or would have been if its origin worked. Some media has no suffix that says so."""
+        is_media = self.kind is Kind.SEGMENT or self.kind is Kind.OTHER
+        return (
+            is_media
+            and self.method != "HEAD"
+            and (self.status in _MEDIA_SENT or self.status >= _SERVER_ERRORS_FROM)
+        )
 
     @property
     def cmcd_fields(self) -> list[str]:

@@ -1,15 +1,15 @@
 """The viewers of this node: who sent a request lately, and how many of them count.
 
-Players name their sessions themselves (CMCD), so one client can invent any number. Of the viewers at one address, at
-most `UNPROVEN_MAX` count whatever they receive. The others count as far as the address receives enough data for them,
-as the viewers behind a carrier's NAT or a load balancer do. An IPv6 network of 64 bits is one address. Players without
-a session share the name of their client, and `edge.state.viewers.players` counts them.
+One client can invent any number of sessions (`edge.state.viewers.unproven`). So of the viewers at one address, at most
+`UNPROVEN_MAX` count whatever they receive, and at most `RANGE_UNPROVEN_MAX` of a range of addresses. The others count
+as far as these receive enough data for them, as the viewers behind a carrier's NAT or a load balancer do. An IPv6
+network of 64 bits is one address. Sessions that request no media are no load. Players without a session share the name
+of their client, and `edge.state.viewers.players` counts them.
 
 A proxy may spread a viewer's requests over several nodes. Each of them then counts only a share of its viewers, which
 follows from samples that the nodes compare (`edge.decide.routing.zone_address.own_share`).
 
-A copy is one complete download of a live segment. Several copies of a segment under one name show several players. A
-crowd is an address with more than `UNPROVEN_MAX` players.
+A copy is one complete download of a live segment. Several copies of a segment under one name show several players.
 """
 
 import heapq
@@ -20,10 +20,10 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
-from edge.state.networks import client_network
-from edge.state.smoothing import DecayingSum
+from edge.state.networks import client_network, wider_network
 from edge.state.viewers.counts import Client, Count, Selection, checksum_of, hash_of
 from edge.state.viewers.players import UNKNOWN_OBJECT, SegmentCopies, StreamObject, Track
+from edge.state.viewers.unproven import UNPROVEN_MAX, Crowds, IdleSessions
 from edge.state.viewers.usage import OTHER
 
 # A live player sends a request per segment, so it has missed about three when it no longer counts.
@@ -31,12 +31,12 @@ VIEWER_TTL_S = 10.0
 LEFT_AFTER_S = 8.0  # of silence, if the player's segments are clearly shorter
 _SHORT_SEGMENT_S = 6.5
 VIEWERS_MAX = 1 << 20  # each takes 300 bytes, or 2 kB if it plays without a session
-UNPROVEN_MAX = 16
+RANGE_UNPROVEN_MAX = 256  # of 24 bits, or 48 with IPv6; so one viewer at each IPv4 address always counts
 VIEWER_MIN_KBPS = 100  # less than the lowest bitrate of usual video
+_RANGE_VIEWER_MIN_KBPS = 25  # less than that of usual audio
 _RADIO_FACTOR = 8  # the bytes of a variant with a lower bitrate count at most so often
 PER_ADDRESS_MAX = 4096  # viewers kept of an address that receives too little data for them
 SAMPLE_SIZE = 1024
-_UPDATE_EVERY_S = 0.25
 _KBIT_PER_BYTE = 0.008
 
 # The `SAMPLE_SIZE` lowest hashes of the viewers' names, so that all nodes select the same viewers. Each has the share
@@ -69,10 +69,9 @@ class Viewers:
     def __init__(self) -> None:
         self._viewers = OrderedDict[str, _Viewer]()  # by name, in the order of their latest requests
         self._players = 0  # of all viewers; one name may stand for several
-        self._sizes: dict[str, int] = {}  # address → number of its players
-        self._crowds: dict[str, DecayingSum] = {}  # address of a crowd → the kbit that it has received lately
-        self._uncounted = 0  # viewers of crowds that receive too little data
-        self._updated_at = -math.inf  # when `_uncounted` was last computed
+        self._addresses = Crowds(UNPROVEN_MAX, VIEWER_MIN_KBPS)
+        self._ranges = Crowds(RANGE_UNPROVEN_MAX, _RANGE_VIEWER_MIN_KBPS)
+        self.idle = IdleSessions()
         self.overflowed = 0  # viewers that were not added or were evicted, because of a limit
         self.share = 1.0  # of a viewer's requests, the share that this node gets
 
@@ -115,21 +114,21 @@ class Viewers:
                 viewer.copies.add(sent, now)
         if viewer.copies and (players := viewer.copies.recount(now)) is not None:
             viewer.by_stream = players
-            self._set_players(viewer, sum(players.values()) or 1)
-        # A crowd proves its viewers by the data that it receives.
-        if self._crowds and (received := self._crowds.get(viewer.address)):
-            received.add(_proving_kbit(size_bytes, track), now)
+            self._set_players(viewer, sum(players.values()) or 1, now)
+        if self._addresses.received or self._ranges.received:
+            self._prove(viewer.address, _proving_kbit(size_bytes, track), now)
         return known is None
 
     def add_bytes(self, address: str, size_bytes: int, now: float) -> None:
         """Count bytes that an address received."""
-        if self._crowds and (received := self._crowds.get(client_network(address))):
-            received.add(_KBIT_PER_BYTE * size_bytes, now)
+        if self._addresses.received or self._ranges.received:
+            self._prove(client_network(address), _KBIT_PER_BYTE * size_bytes, now)
 
     def remove(self, name: str) -> None:
         """Forget a viewer, if it is known."""
         if viewer := self._viewers.pop(name, None):
-            self._set_players(viewer, 0)
+            self._set_players(viewer, 0, viewer.requested_at)
+            self.idle.remove(name)
 
     def is_active(self, name: str, now: float) -> bool:
         """Whether a viewer sent a request in the last `VIEWER_TTL_S`."""
@@ -148,11 +147,10 @@ class Viewers:
         """Forget the viewers that have expired, and return for how many the others count at this node."""
         while self._viewers and not self.is_active(oldest := next(iter(self._viewers)), now):
             self.remove(oldest)
-        if self._crowds and now - self._updated_at >= _UPDATE_EVERY_S:
-            self._updated_at = now
-            unproven = [self._sizes[address] - self._credible(address, now) for address in self._crowds]
-            self._uncounted = sum([count for count in unproven if count > 0])
-        players = self._players - self._uncounted
+        # A session may be unproven in all three ways, and must not be taken off twice.
+        players = self._players - max(
+            self._addresses.uncounted(now), self._ranges.uncounted(now), self.idle.uncounted(now)
+        )
         if players <= 0:
             return 0
         # Other nodes may have the same names, so each name counts only with `share`. Further players behind a name
@@ -163,7 +161,7 @@ class Viewers:
 
     def sample(self, sampling: Sampling, now: float) -> ViewerSample:
         """Set `share` from `sampling`, forget expired viewers, and return a sample of the others."""
-        self.share = sampling.share
+        self.share = self._addresses.share = self._ranges.share = sampling.share
         self.count(now)
 
         def hashed(viewer: _Viewer) -> int:
@@ -181,7 +179,9 @@ class Viewers:
         """
         self.count(now)
         count = Count(selection.watching_below)
-        shares = ((address, self._credible_share(address, now)) for address in self._crowds)
+        is_range_unproven = self._ranges.uncounted(now) > 0
+        doubtful = self._addresses.sizes if is_range_unproven else self._addresses.received
+        shares = ((address, self._credible_share(address, now)) for address in doubtful)
         weights = {address: share for address, share in shares if share < 1}
         viewers = dict.values(self._viewers)  # several times faster than in order
         ordinary = Counter(map(attrgetter("stream"), viewers))
@@ -221,48 +221,38 @@ class Viewers:
         return viewer.players * self._credible_share(viewer.address, now)
 
     def _credible_share(self, address: str, now: float) -> float:
-        if address not in self._crowds:
-            return 1.0
-        return min(1.0, self._credible(address, now) / self._sizes[address])
+        in_range = self._ranges.credible_share(wider_network(address), now) if self._ranges.received else 1.0
+        return min(in_range, self._addresses.credible_share(address, now))
 
-    def _credible(self, address: str, now: float) -> int:
-        """How many viewers of a crowd count: `UNPROVEN_MAX`, and one for each `VIEWER_MIN_KBPS` that it receives.
-
-        With 5,000 kbit/s these are 16 + 50. If this node sends only half of their data (`share`), 16 + 100.
-        """
-        return UNPROVEN_MAX + int(self._crowds[address].rate(now) / VIEWER_MIN_KBPS / self.share)
+    def _prove(self, address: str, kbit: float, now: float) -> None:
+        """A crowd proves its viewers by the data that it receives."""
+        if received := self._addresses.received.get(address):
+            received.add(kbit, now)
+        if self._ranges.received and (received := self._ranges.received.get(wider_network(address))):
+            received.add(kbit, now)
 
     def _add(self, name: str, address: str, now: float) -> _Viewer | None:
         """Add a viewer; None if its address has too many. At `VIEWERS_MAX`, the longest silent viewer is evicted."""
-        size = self._sizes.get(address, 0)
-        if size >= PER_ADDRESS_MAX and size >= self._credible(address, now):
+        size = self._addresses.sizes.get(address, 0)
+        if size >= PER_ADDRESS_MAX and size >= self._addresses.credible(address, now):
             return None
         if len(self._viewers) >= VIEWERS_MAX:
             self.remove(next(iter(self._viewers)))
             self.overflowed += 1
         viewer = self._viewers[name] = _Viewer(checksum_of(name), address)
-        self._set_players(viewer, 1)
+        self._set_players(viewer, 1, now)
+        if address:
+            self.idle.add(name, address, now)
         return viewer
 
-    def _set_players(self, viewer: _Viewer, players: int) -> None:
-        """Change the number of a viewer's players, and with it the totals and whether its address is a crowd."""
+    def _set_players(self, viewer: _Viewer, players: int, now: float) -> None:
+        """Change the number of a viewer's players, and with it the totals."""
         added = players - viewer.players
         viewer.players = players
         self._players += added
-        if not (address := viewer.address):
-            return
-        size = self._sizes.get(address, 0) + added
-        self._sizes[address] = size
-        if size > UNPROVEN_MAX:
-            self._crowds.setdefault(address, DecayingSum())
-            # New players of a crowd do not count until `count` has compared them with its data.
-            self._uncounted += max(0, min(added, size - UNPROVEN_MAX))
-        elif added < 0:
-            self._crowds.pop(address, None)
-            if not size:
-                del self._sizes[address]
-            if not self._crowds:
-                self._uncounted = 0
+        if viewer.address:
+            self._addresses.add(viewer.address, added, now)
+            self._ranges.add(wider_network(viewer.address), added, now)
 
 
 def _proving_kbit(size_bytes: int, track: Track) -> float:

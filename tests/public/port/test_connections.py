@@ -8,9 +8,11 @@ from contextlib import ExitStack, suppress
 import pytest
 
 from cache.fake_origin import SEGMENT
+from edge.config.sizing import Machine
 from edge.net import connections
 from edge.public.port import connections as viewer_connections
 from http_client import fetch
+from wait import until
 
 REQUEST = f"GET {SEGMENT} HTTP/1.1\r\nHost: 127.0.0.1\r\n".encode()
 
@@ -53,6 +55,18 @@ async def test_idle_connections_of_one_address_keep_nobody_out(running, connect,
     assert time.monotonic() - started < 2
     assert await is_closed(idle[-1][0])
     assert node._viewer_connections.closed["client_connections"] == 24
+
+
+async def test_connections_are_short_only_if_viewers_use_those_that_memory_allows(
+    running, connect, monkeypatch
+):
+    monkeypatch.setattr("edge.app.read_machine", lambda: Machine(2, 20 * 8192, 1 << 20))
+    node = await running.start("pune")
+    for number in range(18):
+        assert not node._viewer_connections.are_short(viewers=10)
+        await connect(node.member.public, REQUEST + b"\r\n", f"127.0.0.{2 + number}")
+    await until(lambda: node._publisher._own_strain(viewers=10).lacks_connections)
+    assert not node._viewer_connections.are_short(viewers=1)
 
 
 async def test_waiting_connections_are_accepted_together(running):

@@ -114,7 +114,7 @@ async def test_quality_command_and_metrics(running, http):
     assert shown.output.splitlines()[0].split() == [
         *("ZONE", "ISP", "SESSIONS", "WATCHED", "REACH", "STALLS", "CAP", "WHY")
     ]
-    assert "mumbai serves 6 of 1000 viewers (limited by streams)" in shown.output
+    assert "mumbai serves 6 of 1000 viewers (limited by machine)" in shown.output
     found = await run_edge(*command, "--output", "json")
     places = {(one["zone"], one["isp"]): one for one in orjson.loads(found.output)["places"]}
     assert places["mumbai", "jio"]["sessions"] == 6
@@ -123,7 +123,7 @@ async def test_quality_command_and_metrics(running, http):
     assert {
         'edge_quality_cap_kbps{isp="jio",zone="mumbai"} 1500.0',
         'edge_quality_sessions{isp="",zone="mumbai"} 6.0',
-        'edge_safe_load_viewers{binding="streams"} 1000.0',
+        'edge_safe_load_viewers{binding="machine"} 1000.0',
         'edge_admission_refused_total{reason="full"} 0.0',
         "edge_quality_samples_total 6.0",
     } <= lines
