@@ -17,15 +17,20 @@ class PrewarmConfig:
             "false). Announced paths are fetched in any case."
         ),
     ] = True
-    rate_min: Annotated[
-        float,
-        setting(
-            "Requests per second in this zone from which on a segment is fetched. Requests in the same "
-            "region or language count half, all others a quarter. A stream needs a fiftieth as many new sessions.",
-            ge=0.1,
-            le=1e6,
-        ),
-    ] = 5
+    rate_min: (
+        Annotated[
+            float,
+            setting(
+                "Requests per second in this zone from which on a segment is fetched. Requests in the same "
+                "region or language count half, all others a quarter. A stream needs a fiftieth as many new sessions. "
+                "Not set: one for each 500 viewers of the cluster, from 0.2 to 5.",
+                ge=0.1,
+                le=1e6,
+                examples=[5],
+            ),
+        ]
+        | None
+    ) = None
     kbps: Annotated[
         int,
         setting(

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from edge.decide.origins.popularity import Trend
 from edge.decide.overload.policy import DegradationPolicy
+from edge.state.overload.traffic import CLIENTS_MIN
 from edge.state.token_bucket import TokenBucket
 from edge.state.view import ClusterView
 
@@ -19,6 +20,11 @@ _RISE = 1.5  # of its score since it last rose
 _FALL_S = 120.0  # time constant with which that score follows a lower one
 _OVERFLOW_LOAD = 0.8  # a node above it may soon send viewers elsewhere
 _BURST_S = 2.0
+# Without `prewarm.rate_min`
+_RATE_PER_VIEWER = 1 / 500
+_RATE_MIN = 0.2
+_RATE_MAX = 5.0
+_SHARED_RATE = 0.8  # of a segment; it takes three requests at once, so one that is repeated does not reach it
 
 
 class ByteBudget:
@@ -69,15 +75,15 @@ class ReadyStreams:
     node that is nearly full. An audience that stays elsewhere is no reason.
     """
 
-    def __init__(self, rate_min: float) -> None:
-        # `rate_min` is the lowest score of a segment to fetch.
-        self._score_min = rate_min * _START_RATE_FACTOR
+    def __init__(self, rate_min: float | None) -> None:
+        self._rate_min = rate_min  # the setting
         self._rises = dict[str, _Rise]()
 
     def update(self, streams: Sequence[Trend], view: ClusterView, now: float) -> list[str]:
         """Which of the `streams`, in which sessions begin, to keep ready now. The most popular come first."""
         me = view.me
-        streams = [trend for trend in streams if trend.score >= self._score_min]
+        score_min = _START_RATE_FACTOR * _score_min(view, self._rate_min)
+        streams = [trend for trend in streams if trend.score >= score_min]
         self._rises = {trend.path: self._rises.get(trend.path, _Rise(now)) for trend in streams}
         for trend in streams:
             rise = self._rises[trend.path]
@@ -95,6 +101,21 @@ def may_prefetch(view: ClusterView, policy: DegradationPolicy) -> bool:
     return me is not None and me.takes_viewers and not policy.cached_only
 
 
-def select_rewinds(rewinds: Iterable[Trend], node: str, rate_min: float) -> list[str]:
+def select_rewinds(rewinds: Iterable[Trend], view: ClusterView, rate_min: float | None) -> list[str]:
     """The paths that are worth fetching at a node. Those that its own viewers request are being fetched already."""
-    return [trend.path for trend in rewinds if trend.score >= rate_min and node not in trend.nodes]
+    score_min = _score_min(view, rate_min)
+    shared = (trend for trend in rewinds if rate_min or trend.score >= _RATE_MAX or _is_shared(trend, view))
+    return [trend.path for trend in shared if trend.score >= score_min and view.self_name not in trend.nodes]
+
+
+def _is_shared(trend: Trend, view: ClusterView) -> bool:
+    """Whether the requests for a segment may be those of several viewers."""
+    viewers = sum(node.viewers for node in filter(None, map(view.node, trend.nodes)))
+    return viewers >= CLIENTS_MIN and trend.rate >= _SHARED_RATE
+
+
+def _score_min(view: ClusterView, rate_min: float | None) -> float:
+    """The lowest score of a segment to fetch. Unless it is set, what counts as popular follows the audience."""
+    if rate_min:
+        return rate_min
+    return min(_RATE_MAX, max(_RATE_MIN, _RATE_PER_VIEWER * sum(node.viewers for node in view.alive)))

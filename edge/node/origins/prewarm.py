@@ -195,7 +195,7 @@ class Prewarmer:
         view = self.view()
         rewinds = popular_rewinds(view, now, self._config.prefer)
         unused_jobs = self._jobs_by_rendition()
-        for target in select_rewinds(rewinds, view.self_name, self._config.rate_min):
+        for target in select_rewinds(rewinds, view, self._config.rate_min):
             path = self.cache.services.text_of(target)
             if not path or path in self._rewinds or self._runner.has_failed(path) or self.backend.holds(path):
                 continue
