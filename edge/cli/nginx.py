@@ -54,7 +54,7 @@ def nginx_config(file: str | None, to: str | None, **flags: str | None) -> None:
     """Print the configuration for nginx in front of a node.
 
     Uses the settings of `edge run`: give both commands the same flags, variables and file. Run it where nginx will
-    run: processes and connections follow node.capacity and the limits there, and the modules of that nginx are used.
+    run: processes and connections follow the cores, memory and limits there, and the modules of that nginx are used.
     """
     config = load_settings(file, {**flags, "cache__backend": "nginx"})
     text = _configuration(config, launch.nginx_version())

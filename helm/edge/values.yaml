@@ -221,7 +221,7 @@ nginx:
   statusPort: 7782
   resources:
     requests:
-      # -- CPU. `auto`: 100m for a `config.node.capacity` of up to 1,000 viewers, and 330m for each further 1,000 (with
+      # -- CPU. `auto`: 100m, and 330m for each 1,000 viewers of `config.node.capacity` after the first 1,000 (with
       # `public.tls` 640m; with an autoscaler by CPU 100m).
       cpu: auto
       # -- Memory, without the system's page cache for cached files. `auto`: 64Mi and 64Ki for each viewer, at least 128Mi.
@@ -248,7 +248,7 @@ discovery:
     orders: true
 
 # -- Settings of the program by section, as in its TOML file. `edge run --help` lists them. The chart sets names, addresses
-# and files itself. Before a large event, set `admission.kbps`, and `node.capacity` for your lowest bitrate.
+# and files itself.
 config:
   node:
     # -- Seconds that a terminating pod keeps serving, until no more viewers are sent to it.
@@ -395,7 +395,7 @@ autoscaling:
     # -- For `type: keda`: URL of a Prometheus that scrapes the pods. Their number then follows the viewers, and the events of
     # `edge schedule`.
     prometheusUrl: ""
-    # -- Target for viewers over capacity (`config.node.capacity`, `config.admission.kbps`), percent.
+    # -- Target for viewers over the capacity that pods report, percent. Keep it at 70 or less, unless `config.node.capacity` is set.
     targetLoad: 70
     # -- Triggers as in a ScaledObject, in place of those by `prometheusUrl`.
     triggers: []
@@ -461,8 +461,8 @@ cache:
 
 resources:
   requests:
-    # -- CPU. There is no limit by default, because throttled nodes are suspected of being dead. `auto`: 250m for a
-    # `config.node.capacity` of up to 1,000 viewers, and 15m for each further 1,000 (without nginx 100m, up to one core).
+    # -- CPU. There is no limit by default, because throttled nodes are suspected of being dead. `auto`: 250m, and 15m for
+    # each 1,000 viewers of `config.node.capacity` after the first 1,000 (without nginx 100m, up to one core).
     cpu: auto
     # -- Memory, for `config.cache.memory_bytes` (256 MiB) and the processes. `auto`: 512Mi for up to 1,000 viewers, 1Ki for
     # each further viewer (without nginx 64Ki), and 64Mi for each worker process after the first. Set it for a larger cache.

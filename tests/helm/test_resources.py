@@ -141,3 +141,18 @@ def test_each_worker_process_gets_memory(capacity, limit, cores):
     values = f"config.node.capacity={capacity},nginx.resources.limits.cpu={limit}"
     workers = size_nginx(render(values).config(), Machine(cores, 1 << 40, OPEN_FILES)).workers
     assert mib(amounts(values)[1]) == 512 + 64 * (workers - 1) + math.floor((capacity - 1000) / 1024)
+
+
+@pytest.mark.parametrize(
+    ("values", "cores", "memory_mib"),
+    [
+        ("", 256, 512),
+        ("nginx.resources.limits.memory=2500Mi", 256, 2500),
+        ("nginx.resources.requests.memory=1Gi", 256, 1024),
+        ("nginx.resources.limits.memory=4Gi,nginx.resources.limits.cpu=3", 3, 4096),
+        ("nginx.resources=null", 256, 1 << 20),
+    ],
+)
+def test_without_a_count_each_worker_process_gets_memory_on_a_large_machine(values, cores, memory_mib):
+    workers = size_nginx(render(values).config(), Machine(cores, memory_mib << 20, OPEN_FILES)).workers
+    assert mib(amounts(values)[1]) == 512 + 64 * (workers - 1)

@@ -1,6 +1,7 @@
 {{/* Resources of the containers. Amounts that are `auto` follow the capacity of a node. */}}
 
-{{/* `node.capacity` in viewers. As in the program, a variable overrides `config`, and text may be such as 5,000 or 5k. */}}
+{{/* `node.capacity` in viewers; empty if it is not set. As in the program, a variable overrides `config`, and text may be such as
+5,000 or 5k. */}}
 {{- define "edge.capacity" -}}
 {{- $capacity := toString ((.Values.config).node).capacity -}}
 {{- range .Values.extraEnv -}}
@@ -10,8 +11,6 @@
   {{- $separators := ternary "[.,_ ]" "[_ ]" (regexMatch "^[0-9]+([.,][0-9]{3})+$" $capacity) -}}
   {{- $capacity = regexReplaceAll $separators $capacity "" | replace "," "." | upper | replace "K" "k" -}}
 {{ include "edge.quantity" $capacity | float64 | int64 }}
-{{- else -}}
-1000
 {{- end -}}
 {{- end -}}
 
@@ -39,6 +38,10 @@ limits:
 {{- if .Values.nginx.enabled -}}
   {{- /* Without a CPU limit of nginx the cores are not known here, so this is the greatest number of worker processes. */ -}}
   {{- $workers := divf $viewers 2000 | ceil | min 16 -}}
+  {{- if not (include "edge.capacity" .) -}}
+    {{- $limit := ((include "edge.nginxResources" . | fromYaml).limits).memory | default "8Gi" -}}
+    {{- $workers = divf (include "edge.quantity" $limit) 536870912 | floor | min 16 | max 1 -}}
+  {{- end -}}
   {{- with ((.Values.nginx.resources).limits).cpu -}}
     {{- $workers = divf (include "edge.quantity" . | ceil) 2 | ceil | min $workers | max 1 -}}
   {{- end -}}
