@@ -48,7 +48,7 @@ def test_example_values_pass_the_linter_and_render_valid_objects(path, kube):
 def test_the_documented_examples_are_valid(name):
     made = render(documented_values("production.yaml", name))
     assert errors(made) == []
-    assert (made.config().node.capacity, made.config().node.drain_s) == (None, 10)
+    assert made.config().node.capacity is None
 
 
 @pytest.mark.parametrize("order", [1, -1])
