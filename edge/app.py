@@ -27,9 +27,11 @@ from edge.admin.viewers_json import viewers_json
 from edge.cache.base import Listeners
 from edge.cache.purge import Purge
 from edge.config import Config
+from edge.config.checks import is_loopback
 from edge.config.sizing import capacity_warning, connections_in_memory
-from edge.decide.orders.table import CDN_CHANGES, ORIGIN_CHANGES, ORIGIN_CHOICES, SCHEDULED_EVENTS
+from edge.decide.orders.table import BANDWIDTHS, CDN_CHANGES, ORIGIN_CHANGES, ORIGIN_CHOICES, SCHEDULED_EVENTS
 from edge.decide.origins.moves import Move
+from edge.decide.overload.learning import Bandwidth
 from edge.dns.explain import explain
 from edge.dns.supervisor import NameServer
 from edge.gossip import GossipNode
@@ -43,7 +45,7 @@ from edge.net.backup import BackupSocket
 from edge.net.bulk import BulkClient, BulkHandler
 from edge.net.discovery import Discovery
 from edge.net.lag import LagMeter
-from edge.net.machine import read_machine
+from edge.net.machine import interface_kbps, read_machine
 from edge.net.tasks import Job, TaskSupervisor
 from edge.net.tls import PublicTls
 from edge.net.udp import GossipTransport
@@ -66,6 +68,7 @@ from edge.node.origins.health import OriginMonitor
 from edge.node.origins.prewarm import Prewarmer
 from edge.node.origins.registry import OriginRegistry
 from edge.node.origins.streams import StreamMonitor
+from edge.node.overload.learning import BandwidthLearner
 from edge.node.overload.monsoon import MonsoonRunner
 from edge.node.overload.publishing import LoadPublisher
 from edge.node.readiness import ReadinessCheck
@@ -268,6 +271,21 @@ class Node:
                 on_event=on_event,
                 kubernetes=kubernetes,
             )
+            self._learner = BandwidthLearner(
+                # Viewers on this machine pass no network card.
+                known=Bandwidth(
+                    0
+                    if is_loopback(Address.parse(config.public.bind, "public.bind").host)
+                    else interface_kbps()
+                ),
+                gossip=gossip,
+                overload=serving.overload,
+                health=serving.health,
+                cache=self.cache,
+                events=events,
+                orders_max=config.gossip.events_max // 4,
+                on_event=on_event,
+            )
             self._publisher = LoadPublisher(
                 node=gossip,
                 overload=serving.overload,
@@ -276,6 +294,7 @@ class Node:
                 front=serving.front,
                 lacks_connections=self._viewer_connections.are_short,
                 monsoon=self.monsoon,
+                learner=self._learner,
                 pump=send,
                 has_started=lambda: (
                     self._purges.is_current and not (self._joining.problem or self._is_delayed())
@@ -327,6 +346,7 @@ class Node:
             ORIGIN_CHOICES: lambda choice: bool(choice.origin),
             CDN_CHANGES: self._cdn_registry.has_effect,
             SCHEDULED_EVENTS: self.schedule.is_far,
+            BANDWIDTHS: self._learner.is_in_use,
         }
 
     async def run(self, stop: asyncio.Event, on_ready: Callable[[], None]) -> None:

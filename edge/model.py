@@ -267,6 +267,10 @@ class Member(Struct, frozen=True, array_like=True):
         return (self.incarnation, self.status)
 
 
+# How a node knows its bandwidth: from `admission.kbps`, from its traffic, or as the speed of its network interfaces.
+BANDWIDTH_SOURCES = ("set", "learned", "interface")
+
+
 class Load(Struct, frozen=True, array_like=True, gc=False):
     """Load report of one node. The node averages its rates over some seconds."""
 
@@ -279,6 +283,12 @@ class Load(Struct, frozen=True, array_like=True, gc=False):
     level: Annotated[int, Meta(ge=0, le=4)] = 0  # level of degradation, 0: none (docs/reference/overload.md)
     bandwidth_kbps: Count = 0  # 0: unknown
     capacity_max: Streams = 0  # viewers who fit at the lowest bitrate; 0: no more than `capacity`
+    bandwidth_source: Annotated[int, Meta(ge=0, lt=len(BANDWIDTH_SOURCES))] = 0  # an index of these
+
+    @property
+    def bandwidth_is(self) -> str:
+        """One of `BANDWIDTH_SOURCES`, or "unknown"."""
+        return BANDWIDTH_SOURCES[self.bandwidth_source] if self.bandwidth_kbps else "unknown"
 
     @property
     def ratio(self) -> float:

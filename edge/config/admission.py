@@ -30,7 +30,7 @@ class AdmissionConfig:
         int,
         setting(
             "Network bandwidth of this node, kbit/s. As the cluster fills, bitrates fall until the lowest "
-            "rendition uses it up. 0: unknown, only node.capacity counts.",
+            "rendition uses it up. 0: the node learns it when its link is full for the first time.",
             ge=0,
             le=1_000_000_000,
         ),

@@ -68,16 +68,20 @@ class MonsoonConfig:
         float,
         setting("Level 3 from this event-loop lag on, level 4 from twice that, seconds.", ge=0.02, le=10),
     ] = 0.5
-    ladder_kbps: Annotated[
-        int,
-        setting(
-            "Bitrate of a rendition that every viewer can play, kbit/s. It is the cap of an override to level 1 "
-            "or 2; that of level 3 or 4 is half. If you change it, or the lowest rendition is unknown, bitrates "
-            "are lowered only this far to admit more viewers, and to half of it for those who watch.",
-            ge=50,
-            le=1_000_000,
-        ),
-    ] = 800
+    ladder_kbps: (
+        Annotated[
+            int,
+            setting(
+                "Bitrates are lowered only this far to admit more viewers, and to half of it for those who watch, "
+                "kbit/s. It is also the cap of an override to level 1 or 2; that of level 3 or 4 is half. Not set: "
+                "down to the lowest rendition, and 800 for an override.",
+                ge=50,
+                le=1_000_000,
+                examples=[800],
+            ),
+        ]
+        | None
+    ) = None
     stale_s: Annotated[
         float,
         setting(
@@ -87,3 +91,8 @@ class MonsoonConfig:
             le=86_400,
         ),
     ] = 900
+
+    @property
+    def playable_kbps(self) -> int:
+        """`ladder_kbps`, or else a bitrate that nearly every viewer can play."""
+        return self.ladder_kbps or 800

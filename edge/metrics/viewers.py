@@ -111,6 +111,13 @@ def admission_metrics(sessions: Sessions, editor: Editor) -> Iterator[Metric]:
         {capacity.limit.value: capacity.viewers},
         "binding",
     )
+    load = sessions.overload.judge.load
+    yield gauge(
+        "edge_bandwidth_limit_bits_per_second",
+        "Bandwidth of this node: set, learned, or the speed of its interface. Absent while it is unknown.",
+        {load.bandwidth_is: 1000 * load.bandwidth_kbps} if load.bandwidth_kbps else {},
+        "source",
+    )
 
 
 def quality_metrics(quality: QualityMonitor) -> Iterator[Metric]:

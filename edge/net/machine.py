@@ -1,4 +1,4 @@
-"""What a process may use of its machine: cores, memory and open files, within the limits of its container."""
+"""What a process may use of its machine: cores, memory, open files and network, within the limits of its container."""
 
 import os
 import resource
@@ -58,6 +58,17 @@ def memory_limit_bytes(root: Path = _ROOT) -> int:
         if text.isdecimal():  # not "max"
             limit = min(limit, int(text))
     return limit
+
+
+def interface_kbps(root: Path = _ROOT) -> int:
+    """The speed of all network cards that are up; 0 if one states none, or there is none, as in most containers.
+
+    Args:
+        root: of the file system.
+    """
+    cards = (device.parent for device in root.glob("sys/class/net/*/device"))
+    speeds_mbps = [_read(card / "speed") for card in cards if _read(card / "operstate") != "down"]
+    return 1000 * sum(map(int, speeds_mbps)) if all(map(str.isdecimal, speeds_mbps)) else 0
 
 
 def _groups(root: Path, pid: int, controller: str) -> Iterator[tuple[Path, bool]]:

@@ -77,7 +77,8 @@ class RequestCounter:
             if done.token_id:
                 self.traffic.tokens.record(done.token_id, done.address, now, done.key_reference)
         if self.health and self.health.on_request(viewer, done, now):
-            self.health.on_segment(viewer, done, now)
+            is_variant = self.tracks.find(done.target, now).track.is_variant
+            self.health.on_segment(viewer, done, now, is_variant=is_variant)
         return segment is not None
 
     def count_for_stream(self, viewer: str, target: str, size_bytes: int, now: float) -> None:

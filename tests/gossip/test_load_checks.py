@@ -69,8 +69,18 @@ def test_capacity_may_neither_grow_too_far_nor_exceed_all_others(capacities, las
 
 
 def test_median_capacity_needs_four_reports():
-    assert median_capacity([10, 0, 10, 10]) == 0
-    assert median_capacity([10, 10, 10, 1000]) == 10
+    assert median_capacity([Load(0, 0, 0, capacity, 100, 0) for capacity in (10, 0, 10, 10)]) == 0
+    assert median_capacity([Load(0, 0, 0, capacity, 100, 0) for capacity in (10, 10, 10, 1000)]) == 10
+
+
+def test_a_large_node_is_no_liar_beside_nodes_that_have_learned_a_thin_link():
+    thin = Load(0, 0, 0, 16, 100, 0, bandwidth_kbps=25_000, capacity_max=100, bandwidth_source=1)
+    large = Load(0, 0, 0, 15_000, 100, 0)
+    median = median_capacity([thin, thin, thin, large])
+    history = LoadHistory(0)
+
+    assert history.check(Report(value=thin, version=1, at=0), median) is None
+    assert history.check(Report(value=large, version=2, at=1), median) is None  # it has forgotten its limit
 
 
 def test_viewers_missing_from_a_report_disappear_gradually():

@@ -20,6 +20,7 @@ from edge.decide.orders.cdn_changes import CdnChange
 from edge.decide.orders.origin_changes import Action, OriginChange, parse_url
 from edge.decide.orders.schedule import ScheduledEvent, create_announcement, validate_event
 from edge.decide.origins.moves import MOVE_TTL_S, Move, OriginChoice, StreamMove
+from edge.decide.overload.learning import LearnedLimit
 from edge.decide.overload.override import LEVEL_MAX, Override, create_override
 from edge.decide.routing.reroutes import REROUTE_TTL_S, Reroute
 from edge.gossip import forgotten
@@ -262,12 +263,21 @@ REROUTES = OrderType[Reroute](
     REROUTE_TTL_S,
     RenewedBy.AUTHOR,
 )
+BANDWIDTHS = OrderType[LearnedLimit](
+    EventKind.OVERRIDE,
+    "bandwidth/",
+    LearnedLimit,
+    lambda _node, limit, _accepted_by: limit,
+    lambda limit: (limit.node, limit),
+    renewal=RenewedBy.CLUSTER,
+    in_kubernetes=True,
+)
 # The name is a path to revalidate, without its first slash. The body says whether that is a `url` or a `prefix`.
 RESTARTS = _text_type(EventKind.OVERRIDE, "restart/", 60)
 
 ORDER_TYPES: tuple[OrderType[Any], ...] = (
     *(OVERRIDES, ORIGIN_CHANGES, ORIGIN_CHOICES, CDN_CHANGES, SCHEDULED_EVENTS, ANNOUNCEMENTS),
-    *(SIGNING_KEYS, KEY_COMMANDS, FORGOTTEN_MEMBERS, CUSTOM_EVENTS, MOVES, REROUTES, RESTARTS),
+    *(SIGNING_KEYS, KEY_COMMANDS, FORGOTTEN_MEMBERS, CUSTOM_EVENTS, MOVES, REROUTES, BANDWIDTHS, RESTARTS),
 )
 _NOT_STORED = [order_type for order_type in ORDER_TYPES if not order_type.is_stored]
 _IN_KUBERNETES = [order_type for order_type in ORDER_TYPES if order_type.in_kubernetes]

@@ -15,6 +15,7 @@ import math
 from typing import NamedTuple
 
 from edge.config import MonsoonConfig
+from edge.decide.overload.learning import Bandwidth
 from edge.decide.overload.thresholds import LINK_CONGESTED, LINK_IDLE, LINK_MEDIA, LINK_ROOM
 from edge.state.reports import round_to_two_digits
 from edge.state.smoothing import smooth
@@ -35,6 +36,8 @@ _PATIENCE_MAX = 16
 _FALL_MIN = 1.1  # factors by which the cap changes at least; each change is an event
 _RISE_MIN = 1.3
 _FOLLOW_DWELLS = 2.0  # until players have followed a cap
+_FULL = 0.9  # load at or above which the bandwidth holds viewers back
+_TRIAL_VIEWERS = 1.1  # factor of the capacity during a trial; with more, a cap would follow it
 
 
 class LinkUse(NamedTuple):
@@ -57,10 +60,12 @@ class BandwidthCap:
 
     def __init__(self, config: MonsoonConfig, bandwidth_kbps: int) -> None:
         self._config = config
-        self._bandwidth_kbps = bandwidth_kbps
-        # Whether the operator has set the floor, by changing `ladder_kbps` or by limiting the level.
-        self._has_own_floor = config.ladder_kbps != MonsoonConfig().ladder_kbps or config.level_max <= 2
-        self.kbps: int | None = None  # the cap
+        self.limit_kbps = bandwidth_kbps
+        self.limit_source = "set"  # one of `BANDWIDTH_SOURCES`
+        self._is_trying = False  # whether the link carries more than the limit
+        # Whether the operator has set the floor, by `ladder_kbps` or by limiting the level.
+        self._has_own_floor = config.ladder_kbps is not None or config.level_max <= 2
+        self._cap_kbps: int | None = None
         self.load = 0.0  # what viewers would use without a cap, over what there is
         self.viewers = math.inf  # who fit at the bitrates that they want
         self.viewers_max = math.inf  # who fit at the lowest bitrate
@@ -81,9 +86,28 @@ class BandwidthCap:
         self._fitted_at = math.inf  # the viewers fitted without a cap
         self._above_floor_at = math.inf  # there was no cap, or it was clearly above its floor
 
+    @property
+    def kbps(self) -> int | None:
+        """The cap. A trial lifts it."""
+        return None if self._is_trying else self._cap_kbps
+
+    @property
+    def is_full(self) -> bool:
+        """Whether viewers want about as much as the limit, or more."""
+        return self.limit_kbps > 0 and self.load >= _FULL
+
+    def set_limit(self, known: Bandwidth) -> None:
+        """Use a bandwidth that the node has found out itself."""
+        if known.kbps and not 0 < self.limit_kbps <= known.kbps:
+            # The link has been full without the node knowing it, so viewers may have got less than they want.
+            self._wanted_kbps = max(self._wanted_kbps, known.wanted_kbps)
+        self.limit_kbps = known.kbps
+        self.limit_source = known.source
+        self._is_trying = known.is_trying and known.kbps > 0
+
     def set_renditions(self, lowest_kbps: float, highest_kbps: float) -> None:
         """Note the bitrates between which viewers can choose, as means; 0: unknown."""
-        if self._bandwidth_kbps and lowest_kbps and not self._lowest_kbps:
+        if self.limit_kbps and lowest_kbps and not self._lowest_kbps:
             self._wanted_kbps = 0.0  # the estimate begins again, at the highest rendition
         self._lowest_kbps = lowest_kbps
         self._highest_kbps = highest_kbps
@@ -93,23 +117,28 @@ class BandwidthCap:
         self._estimate_wanted(use, now - self._updated_at)
         self._updated_at = now
         # If the bandwidth is unknown, it is taken to be just enough for the configured number of viewers.
-        link_kbps = self._bandwidth_kbps or self._wanted_kbps * use.capacity
+        link_kbps = self.limit_kbps or self._wanted_kbps * use.capacity
         self.load = self._wanted_kbps * use.viewers / link_kbps if link_kbps else 0.0
         if link_kbps and use.may_cap:
             self._update_cap(use, link_kbps, now)
         else:
-            self.kbps = None
-        if self.kbps is None or self._is_above_floor(self.kbps):
+            self._cap_kbps = None
+        if self._cap_kbps is None or self._is_above_floor(self._cap_kbps):
             self._above_floor_at = now
-        if self._bandwidth_kbps:
-            self.viewers = self._bandwidth_kbps / self._wanted_kbps if self._wanted_kbps else math.inf
-            at_lowest = self._bandwidth_kbps / self._least_kbps(now) if use.may_cap else 0.0
+        if self.limit_kbps:
+            self.viewers = self.limit_kbps / self._wanted_kbps if self._wanted_kbps else math.inf
+            at_lowest = self.limit_kbps / self._least_kbps(now) if use.may_cap else 0.0
             self.viewers_max = max(self.viewers, at_lowest)
+            if self._is_trying:  # only as many as a cap could make room for again
+                self.viewers = min(_TRIAL_VIEWERS * self.viewers, self.viewers_max)
+        else:
+            self.viewers = math.inf
+            self.viewers_max = math.inf
 
     @property
     def _follows_ladder(self) -> bool:
         """Whether bitrates may fall to the lowest rendition, whatever `ladder_kbps` is."""
-        return bool(self._bandwidth_kbps and self._lowest_kbps) and not self._has_own_floor
+        return bool(self.limit_kbps and self._lowest_kbps) and not self._has_own_floor
 
     @property
     def _floor_kbps(self) -> float:
@@ -117,7 +146,7 @@ class BandwidthCap:
         config = self._config
         if self._follows_ladder:
             return self._lowest_kbps
-        return config.ladder_kbps if config.level_max <= 2 else config.ladder_kbps / 2
+        return config.playable_kbps if config.level_max <= 2 else config.playable_kbps / 2
 
     @property
     def _viewer_kbps(self) -> float:
@@ -140,7 +169,7 @@ class BandwidthCap:
         media_kbps = max(self._viewer_kbps, self._lowest_kbps / 2) if is_measured else self._lowest_kbps
         # With the reserves. On a full link each viewer gets less, which must not look like room for more of them.
         kbps = (media_kbps + _REQUESTS_KBPS) / LINK_MEDIA
-        return kbps if self._follows_ladder else max(kbps, self._config.ladder_kbps)
+        return kbps if self._follows_ladder else max(kbps, self._config.playable_kbps)
 
     def _estimate_wanted(self, use: LinkUse, elapsed_s: float) -> None:
         """Estimate the bitrate that viewers want. A cap or a full link hides it, so it is remembered from before."""
@@ -150,10 +179,10 @@ class BandwidthCap:
         if not (use.viewers and use.may_cap):
             self._wanted_kbps = latest_kbps
         elif not self._wanted_kbps:  # the first estimate errs on the high side
-            self._wanted_kbps = max(latest_kbps, self._highest_kbps if self._bandwidth_kbps else 0)
+            self._wanted_kbps = max(latest_kbps, self._highest_kbps if self.limit_kbps else 0)
         else:
             kbps = self._viewer_kbps
-            if self.kbps is None:  # under a cap, the estimate does not follow what viewers get
+            if self._cap_kbps is None:  # under a cap, the estimate does not follow what viewers get
                 tau_s = _WANTED_RISE_S if kbps > self._wanted_kbps else self._wanted_fall_s(use)
                 self._wanted_kbps = smooth(self._wanted_kbps, kbps, elapsed_s, tau_s)
             # Only a download takes more than the highest rendition. It is forgotten as soon as it ends.
@@ -161,9 +190,9 @@ class BandwidthCap:
 
     def _wanted_fall_s(self, use: LinkUse) -> float:
         """How slowly the estimate falls. The fuller the link, the less a low bitrate says about what viewers want."""
-        if not self._bandwidth_kbps:
+        if not self.limit_kbps:
             return _WANTED_FALL_S
-        used = self._present_kbps / self._bandwidth_kbps
+        used = self._present_kbps / self.limit_kbps
         if used >= LINK_MEDIA:
             return math.inf
         is_rush = use.viewers > _RUSH * self._present_viewers
@@ -189,16 +218,16 @@ class BandwidthCap:
         self._fitted_at = now if fits else min(self._fitted_at, now)
         if self.load * use.growth >= _ENDS_AT * full_load:
             self._needed_at = now
-        if self.kbps is not None:
+        if self._cap_kbps is not None:
             self._adjust_factor(used, share_kbps, now)
-            self._follow_or_end(self.kbps, share_kbps, now)
+            self._follow_or_end(self._cap_kbps, share_kbps, now)
         elif is_far_too_full or now - self._fitted_at >= config.smoothing_s:
             self._above_floor_at = now
             self._changed_at = now
             self._factor = LINK_MEDIA
             self._was_raised = False
             self._patience = 1
-            self.kbps = round_to_two_digits(self._cap_for(share_kbps))
+            self._cap_kbps = round_to_two_digits(self._cap_for(share_kbps))
 
     def _cap_for(self, share_kbps: float) -> float:
         """The cap by the formula; the floor, if it is within a step of that."""
@@ -215,12 +244,12 @@ class BandwidthCap:
         if limits_nobody:
             self._wanted_kbps = self._viewer_kbps
         if limits_nobody or now - self._needed_at >= self._config.dwell_s:
-            self.kbps = None
+            self._cap_kbps = None
             self._fitted_at = now
             return
         kbps = self._cap_for(share_kbps)
         if kbps < cap_kbps / _FALL_MIN or kbps > cap_kbps * _RISE_MIN:
-            self.kbps = round_to_two_digits(kbps)
+            self._cap_kbps = round_to_two_digits(kbps)
 
     def _adjust_factor(self, used: float, share_kbps: float, now: float) -> None:
         """Lower the factor by a step on a congested link, or raise it on one with room.

@@ -65,23 +65,26 @@ class Offer(NamedTuple):
         return replace(node, load=structs.replace(report, value=load))
 
 
-def loads_with_bandwidth(view: ClusterView) -> list[Load]:
-    """The loads of the nodes that know their bandwidth, and serve normally."""
+def serving_loads(view: ClusterView) -> list[Load]:
+    """The loads of the nodes that serve normally."""
     return [
         node.load.value
         for node in view.nodes
-        if node.load and node.load.value.bandwidth_kbps and node.takes_viewers and not is_last_resort(node)
+        if node.load and node.takes_viewers and not is_last_resort(node)
     ]
 
 
 def fair_kbps(loads: Iterable[Load]) -> float:
     """The fair share: the bandwidth of the nodes over their viewers and one more, divided by `_UNEVEN`.
 
-    A node that is full at any bitrate does not count, however much bandwidth it has left.
+    A node that is full at any bitrate does not count, however much bandwidth it has left. While a node with room
+    knows no limit of its bandwidth, viewers can have there what they want.
     """
     with_room = [load for load in loads if load.streams < _OVERFLOW_MAX * load.viewers_max]
     if not with_room:
         return LOWEST_KBPS
+    if not all(load.bandwidth_kbps for load in with_room):
+        return WANTED_KBPS
     viewers = sum(load.streams for load in with_room) + 1
     kbps = sum(load.bandwidth_kbps for load in with_room) / viewers / _UNEVEN
     return _STEP ** math.floor(math.log(kbps, _STEP))  # rounded down to a power of `_STEP`
@@ -89,7 +92,8 @@ def fair_kbps(loads: Iterable[Load]) -> float:
 
 def at_fair_share(view: ClusterView) -> ClusterView:
     """The view with each node's capacity at the fair share."""
-    if not (loads := loads_with_bandwidth(view)):
+    loads = serving_loads(view)
+    if not any(load.bandwidth_kbps for load in loads):
         return view
     return replace(view, nodes=tuple(map(Offer(fair_kbps(loads)).applied_to, view.nodes)))
 

@@ -20,7 +20,7 @@ from edge.decide.overload.thresholds import (
     PROCESSOR_WITH_STARTS,
     RESTRICTED_LOAD,
 )
-from edge.model import Load
+from edge.model import BANDWIDTH_SOURCES, Load
 from edge.state.overload.session_queue import Arrivals
 from edge.state.overload.traffic import ServedNow
 from edge.state.smoothing import smooth
@@ -125,8 +125,9 @@ class Judge:
             health=0 if is_draining else _health(lag_s, is_failing=is_failing),
             lag_ms=max(step for step in _LAG_STEPS_MS if step <= lag_s * 1000),  # rounded down
             level=level,
-            bandwidth_kbps=self._admission.kbps,
+            bandwidth_kbps=bandwidth.limit_kbps,
             capacity_max=self.capacity_max.viewers if has_two_capacities else 0,
+            bandwidth_source=BANDWIDTH_SOURCES.index(bandwidth.limit_source) if bandwidth.limit_kbps else 0,
         )
         return self.load
 

@@ -83,7 +83,7 @@ def policy_for_level(level: int, config: MonsoonConfig) -> DegradationPolicy:
     restricted = level >= RESTRICTED_LEVEL
     return DegradationPolicy(
         level=level,
-        cap_kbps=config.ladder_kbps if level <= 2 else config.ladder_kbps // 2,
+        cap_kbps=config.playable_kbps if level <= 2 else config.playable_kbps // 2,
         hides_renditions=True,
         stale_s=config.stale_s,
         cross_zone_fills=not strict,

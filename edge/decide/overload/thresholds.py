@@ -31,8 +31,10 @@ LAG_HARMLESS_S = 0.05
 # At this lag its health is 0, and it gets no viewers. Each answer then takes a large part of a segment's duration.
 LAG_USELESS_S = 1.0
 
-# Bandwidth, as shares of `admission.kbps`
+# Bandwidth, as shares of what is set or learned
 
+# Bodies fill this much of a full link. The rest are the headers of packets, TLS and HTTP.
+LINK_PAYLOAD = 0.93
 # Media may use this much. The rest is for TCP and TLS, and for players that fill their buffers.
 LINK_MEDIA = 0.88
 # Above this, packets queue, so a cap falls by a step.

@@ -23,6 +23,8 @@ _DROP_MIN = 10  # less this many
 CAPACITY_GROWTH_MAX = 4
 CAPACITY_OUTLIER = 64
 _CAPACITIES_MIN = 4  # needed for a median
+# A node that has found a thin link counts with at least this, or those that know no limit yet would look like liars.
+_THIN_LINK_CAPACITY = 4000
 
 
 class LoadFloor(NamedTuple):
@@ -122,7 +124,11 @@ def _is_large_drop(streams: int, expected: float) -> bool:
     return streams < _DROP_SHARE * expected - _DROP_MIN
 
 
-def median_capacity(capacities: list[int]) -> float:
+def median_capacity(loads: list[Load]) -> float:
     """Return the median of all capacities above 0, or 0 if there are fewer than `_CAPACITIES_MIN`."""
-    reported = [capacity for capacity in capacities if capacity]
+    reported = [
+        max(load.viewers_max, _THIN_LINK_CAPACITY if load.bandwidth_source else 0)
+        for load in loads
+        if load.capacity
+    ]
     return median(reported) if len(reported) >= _CAPACITIES_MIN else 0.0

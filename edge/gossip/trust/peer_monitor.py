@@ -173,8 +173,8 @@ class PeerMonitor:
         if self._next_report >= len(names):
             self._next_report = 0
         if self._next_report == 0:
-            capacities = [report.value.viewers_max for name in names if (report := reports.get(name))]
-            self._median_capacity = median_capacity(capacities)
+            loads = [report.value for name in names if (report := reports.get(name))]
+            self._median_capacity = median_capacity(loads)
             core.capacity_max = CAPACITY_GROWTH_MAX * self._median_capacity or math.inf
         names = names[self._next_report : self._next_report + _REPORTS_PER_CHECK]
         self._next_report += _REPORTS_PER_CHECK

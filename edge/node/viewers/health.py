@@ -26,7 +26,7 @@ from edge.public.routing.steering_reports import RerouteReports
 from edge.public.viewers.health import SURVEY_EVERY_S, HealthMeter, Survey, add_surveys
 from edge.state.bounded import BoundedDict
 from edge.state.places import ZoneIsp
-from edge.state.viewers.session_health import State
+from edge.state.viewers.session_health import Slowdown, State
 
 _ENDED_SHARE = 0.25  # of the viewers; if their stream has ended, nobody counts as vanished
 _ENDED_FOR_S = 30.0
@@ -61,6 +61,7 @@ class HealthMonitor:
         self.own = ViewerHealth(by_place({}, self._place, 0, self.viewers_min))  # this node's latest report
         self.unreachable: dict[str, int] = {}  # viewers who have vanished with other nodes, by node
         self.streams: dict[str, bool] = {}  # live stream → whether it advances
+        self.slowdowns: Mapping[str, Slowdown] = {}  # of this node's viewers, by provider
         self.refusals_overflowed = 0  # refusals that were not counted, because a table was full
 
     async def run(self, is_leaving: Callable[[], bool]) -> None:
@@ -77,6 +78,7 @@ class HealthMonitor:
         own = self.meter.survey(lambda playlist: name_of(playlist) in stuck, now)
         survey = add_surveys([own, *(self.front.surveys() if self.front else ())])
         self.refusals_overflowed = survey.overflowed
+        self.slowdowns = survey.slowdowns
         if survey.share(lambda state: state is State.ENDED) >= _ENDED_SHARE:
             self._ended_at = now
         self.unreachable = self._vanished.update(

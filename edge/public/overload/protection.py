@@ -10,7 +10,7 @@ from edge.config.sizing import estimate_viewers
 from edge.decide.overload.admission import Priority
 from edge.decide.overload.bandwidth_cap import LinkUse
 from edge.decide.overload.caps import Caps
-from edge.decide.overload.fair_share import LOWEST_KBPS, Growth, fair_kbps, loads_with_bandwidth
+from edge.decide.overload.fair_share import LOWEST_KBPS, Growth, fair_kbps, serving_loads
 from edge.decide.overload.judge import Judge, Limit, Strain
 from edge.decide.overload.policy import REFUSALS, DegradationPolicy
 from edge.net.machine import read_machine
@@ -24,9 +24,8 @@ log = logging.getLogger(__name__)
 
 _WARN_EVERY_S = 60.0
 _PRIORITIES = {Content.LIVE: Priority.LIVE, Content.DVR: Priority.DVR, Content.VOD: Priority.VOD}
-_RAISE_CAPACITY = "raise node.capacity to the number of viewers who fit at the lowest rendition"
 _WHY_FULL = {
-    Limit.BANDWIDTH: "they use admission.kbps",
+    Limit.BANDWIDTH: "they use its bandwidth",
     Limit.LAG: "its event loop is late",
     Limit.PROCESSOR: "they use the processor time that it has",
     Limit.QUEUE: "requests wait in nginx or a worker process",
@@ -77,9 +76,9 @@ class Overload:
         self, view: ClusterView, scheduled_per_s: float, now: float, *, may_cap: bool
     ) -> None:
         """Let the fair share and the bandwidth cap follow the latest loads, and the growth of scheduled events."""
-        loads = loads_with_bandwidth(view)
+        loads = serving_loads(view)
         self.fair_kbps = fair_kbps(loads)
-        knows_bandwidth = self.config.admission.kbps > 0
+        knows_bandwidth = self.judge.bandwidth.limit_kbps > 0
         growth = self._growth.update(loads, scheduled_per_s, now) if knows_bandwidth else 1.0
         load = self.judge.load
         self.judge.bandwidth.set_renditions(*self.session_bitrates.mean_kbps())
@@ -106,13 +105,11 @@ class Overload:
         capacity = self.config.node.capacity or 0
         viewers = self.traffic.viewer_count(time.monotonic())
         is_full_by_setting = self.judge.capacity_max.limit is Limit.SETTING and 0 < capacity <= viewers
-        if not is_full_by_setting:
-            return
-        if self.config.admission.kbps:
-            advice = f"admission.kbps has room for more, so {_RAISE_CAPACITY}"
-        else:
-            advice = f"to lower bitrates first, set admission.kbps, and {_RAISE_CAPACITY}"
-        self._warn(f"viewers are refused because node.capacity is {capacity}; {advice}")
+        if is_full_by_setting:
+            self._warn(
+                f"viewers are refused because node.capacity is {capacity}; without that setting, this node admits "
+                "viewers until something is short, and lowers bitrates first"
+            )
 
     def _warn(self, text: str) -> None:
         if (now := time.monotonic()) >= self._warn_at:

@@ -24,11 +24,20 @@ from edge.http.response import DEGRADED, FULL
 from edge.public.viewers.finished import Finished
 from edge.public.viewers.geo import Locator
 from edge.state.bounded import BoundedDict
-from edge.state.networks import client_network
+from edge.state.networks import client_network, wider_network
 from edge.state.viewers.active import Viewers
 from edge.state.viewers.counts import Selection, ViewerCounts
 from edge.state.viewers.refused import Refusal, RefusedViewers
-from edge.state.viewers.session_health import BUFFER_SEGMENTS, Goodput, Segment, SessionHealth, State
+from edge.state.viewers.session_health import (
+    BUFFER_SEGMENTS,
+    Goodput,
+    Segment,
+    SessionHealth,
+    Slowdown,
+    State,
+    slowdowns,
+    sum_slowdowns,
+)
 
 SURVEY_EVERY_S = 1.0
 SESSIONS_MAX = 256
@@ -48,6 +57,7 @@ class Survey(NamedTuple):
     refused: Mapping[str, int] = {}  # by reason
     overflowed: int = 0  # see `RefusedViewers`
     paths: Mapping[NetworkPath, PathStats] = {}  # of the viewers whose zone is known
+    slowdowns: Mapping[str, Slowdown] = {}  # by provider
 
     def share(self, counts: Callable[[State], bool]) -> float:
         """Of the viewers whose state counts, 0 to 1."""
@@ -102,7 +112,7 @@ class HealthMeter:
             session.on_failure(self._segment(request.target), now)
         return request.segment is not None
 
-    def on_segment(self, viewer: str, request: Finished, now: float) -> None:
+    def on_segment(self, viewer: str, request: Finished, now: float, *, is_variant: bool = False) -> None:
         """A session that is followed has got a segment."""
         session = self._sessions[viewer]
         segment = self._segment(request.target, now)
@@ -115,6 +125,8 @@ class HealthMeter:
         may_matter = session.is_empty(segment, now) or "bs" in cmcd or "bs" in "".join(fields)
         said = parse(cmcd, fields) if may_matter else NOTHING
         session.on_segment(segment, now, buffer_s=(said.bl or 0) / 1000, has_stalled=said.bs)
+        if segment and is_variant:
+            session.on_variant(segment, request.size_bytes, now)
 
     def on_refused(self, viewer: str, address: str, user_agent: str, refusal: str, now: float) -> None:
         """Count a viewer as refused. `refusal` is the `Response.refusal`: overload, location, or a token's fault."""
@@ -153,7 +165,10 @@ class HealthMeter:
             if zone
         ]
         paths = sum_paths((*by_place, *self._samples(playing, now)))
-        return Survey(counts, self._refused.by_reason(now), self._refused.overflowed, paths)
+        refused = self._refused
+        return Survey(
+            counts, refused.by_reason(now), refused.overflowed, paths, slowdowns(self._sessions.values(), now)
+        )
 
     def _forget_silent(self, now: float) -> None:
         """Stop following sessions that have ended. If few are left, follow twice as many from now on."""
@@ -187,9 +202,10 @@ class HealthMeter:
         if not self.viewers.is_active(viewer, now):  # it does not count here, as when its request was refused
             return None
         place = self.locator.place_of_address(request.address)
-        self._sessions[viewer] = SessionHealth((place.zone, place.isp))
+        network = client_network(request.address)
+        self._sessions[viewer] = SessionHealth((place.zone, place.isp), wider_network(network))
         if place.zone and viewer not in self._goodputs:  # goodput rates the path from a zone, so it needs one
-            self._goodputs[viewer] = Goodput(client_network(request.address), now)
+            self._goodputs[viewer] = Goodput(network, now)
         if len(self._sessions) > SESSIONS_MAX:
             self._halve_sample()
         return self._sessions.get(viewer)  # halving may just have dropped it
@@ -251,7 +267,8 @@ def add_surveys(surveys: list[Survey]) -> Survey:
         for key, count in survey.viewers.items():
             viewers[key] = viewers.get(key, 0.0) + count
     paths = sum_paths(item for survey in surveys for item in survey.paths.items())
-    return Survey(viewers, refused, sum(survey.overflowed for survey in surveys), paths)
+    by_provider = sum_slowdowns(item for survey in surveys for item in survey.slowdowns.items())
+    return Survey(viewers, refused, sum(survey.overflowed for survey in surveys), paths, by_provider)
 
 
 @lru_cache(maxsize=4096)

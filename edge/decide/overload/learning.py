@@ -1,0 +1,202 @@
+"""How a node learns its bandwidth from the traffic that it has anyway.
+
+A link is full if more viewers bring no more bytes, while viewers of many networks slow down together:
+
+    seconds    viewers    Mbit/s    slowed
+    0 to 4       150        235        3%
+    4 to 8       190        232       12%
+    8 to 12      230        236       35%      →  the link carries 234 / 0.93 = 250 Mbit/s
+
+Neither sign is enough. Slow phones bring few bytes too, but slow nobody else down. Packet loss and a slow origin slow
+everybody down, but each further viewer still brings bytes.
+
+A limit rises when the node sends more, and is forgotten when it sends much more. A node that keeps to its limit would
+never see that. So while the limit holds viewers back, the node makes a trial now and then: it lifts its bitrate cap,
+and takes a few more viewers, until viewers slow down. The first trial comes as soon as the node is full, so that an
+outdated limit does no harm.
+
+Nodes of one zone may be behind one link, and nodes of one zone address are behind one balancer. Each learns its own
+part. If half of them have found a limit, it is taken to be a common one.
+"""
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from statistics import fmean, median_low
+from typing import NamedTuple
+
+from msgspec import Struct
+
+from edge.decide.overload.thresholds import LINK_PAYLOAD
+from edge.model import Count
+from edge.state.reports import round_to_two_digits
+from edge.state.view import ClusterView, NodeView
+from edge.state.viewers.session_health import NETWORKS_MIN, Slowdown
+
+# The node compares three periods of equal length. Short ones suit a rush, and long ones a crowd that grows slowly.
+_PERIODS_S = (4, 6, 8, 12, 18, 30, 48, 72, 120, 180, 300)
+READINGS_KEPT = 3 * _PERIODS_S[-1]
+# The rates of the periods count as equal if they differ by less than `_EQUAL` and chance. Chance is `_CHANCE` over the
+# root of viewers times seconds: 25% for 25 viewers in 4 s, and 1% for 1,000 viewers in a minute.
+_EQUAL = 0.03
+_CHANCE = 2.5
+_GROWTH = 3  # the viewers must have grown by so many times that difference
+_SLOWED = 0.25  # by which the share of the viewers who slow down must have risen
+_EXPLAINED_MAX = 0.25  # share of the seconds in which something else may have held viewers back
+_CARRIED_S = 12  # buffers on the way take more than the link for some seconds
+# Factors of a limit. Smaller changes are chance, and the figure should not jump.
+_RISE = 1.05
+_FALL = 0.85
+_GONE = 1.4
+TRIAL_EVERY_S = 240.0
+_TRIAL_MAX_S = 60.0  # by then, real players have noticed that a cap has ended
+
+
+class Reading(NamedTuple):
+    """What a node has measured in one second."""
+
+    kbps: float  # of the bodies that it has sent
+    viewers: int
+    slowed: float = 0.0  # see `slowed_share`
+    is_explained: bool = False  # a bitrate cap, the origin or the processor holds viewers back
+    is_full: bool = False  # the limit holds them back
+    spare_kbps: float = 0.0  # that other nodes leave unused of a link which this one may share
+
+
+class Bandwidth(NamedTuple):
+    """What a node knows of its bandwidth. 0 stands for unknown."""
+
+    interface_kbps: int = 0  # the speed of its network interfaces
+    learned_kbps: int = 0
+    found_kbps: int = 0  # `learned_kbps` before it has risen
+    wanted_kbps: float = 0.0  # what a viewer got when the link became full
+    tried_at: float = -math.inf  # when the limit was found, or its last trial began
+    is_trying: bool = False
+
+    @property
+    def kbps(self) -> int:
+        """The limit."""
+        return min(filter(None, (self.learned_kbps, self.interface_kbps)), default=0)
+
+    @property
+    def source(self) -> str:
+        """One of `BANDWIDTH_SOURCES`."""
+        return "interface" if self.kbps == self.interface_kbps else "learned"
+
+    def with_learned(self, kbps: int) -> Bandwidth:
+        """With another learned limit, such as one from before a restart."""
+        return self._replace(learned_kbps=kbps, found_kbps=kbps)
+
+
+def learn(known: Bandwidth, readings: Sequence[Reading], now: float) -> Bandwidth:
+    """What a node knows after a further second. `readings` has one for each second, the latest last."""
+    recent = readings[-_CARRIED_S:]
+    carried_kbps = sum(reading.kbps - reading.spare_kbps for reading in recent) / _CARRIED_S / LINK_PAYLOAD
+    if known.kbps and carried_kbps > _RISE * known.kbps:
+        return _exceeded(known, carried_kbps)._replace(tried_at=now, is_trying=True)
+    if full := _find_full_link(readings):
+        kbps = round_to_two_digits(full.kbps / LINK_PAYLOAD)
+        if not known.kbps or kbps < _FALL * known.kbps:
+            return Bandwidth(known.interface_kbps, kbps, kbps, full.kbps / full.viewers, tried_at=now)
+    tried_s = now - known.tried_at
+    if known.is_trying:
+        is_over = tried_s >= _TRIAL_MAX_S or _have_slowed(readings[-1 - int(tried_s) :])
+        return known._replace(is_trying=not is_over)
+    if readings[-1].is_full and tried_s >= TRIAL_EVERY_S:
+        return known._replace(tried_at=now, is_trying=True)
+    return known
+
+
+def _exceeded(known: Bandwidth, carried_kbps: float) -> Bandwidth:
+    """Raise or forget a limit, because the node has sent more. Virtual interfaces may state a speed that is too low."""
+    if known.source == "interface":
+        return known._replace(interface_kbps=0)
+    if carried_kbps > _GONE * known.found_kbps:
+        return known.with_learned(0)
+    return known._replace(learned_kbps=round(carried_kbps))
+
+
+def _find_full_link(readings: Sequence[Reading]) -> Reading | None:
+    """The rate of a link that is full now, with the viewers that it had at first; None without both signs."""
+    if readings[-1].slowed < _SLOWED:
+        return None
+    for period_s in _PERIODS_S:
+        span = readings[-3 * period_s :]
+        if len(span) < 3 * period_s:
+            break
+        periods = span[:period_s], span[period_s:-period_s], span[-period_s:]
+        rates = [fmean(reading.kbps for reading in period) for period in periods]
+        # Viewers take some seconds to reach their bitrates, so those count who were there when a period began.
+        viewers_before = max(1, periods[0][0].viewers)
+        viewers_after = periods[2][0].viewers
+        tolerance = _EQUAL + _CHANCE / math.sqrt(max(1, viewers_after) * period_s)
+        has_same_rate = max(rates) < (1 + tolerance) * min(rates)
+        has_more_viewers = viewers_after >= (1 + _GROWTH * tolerance) * viewers_before
+        is_explained = fmean(reading.is_explained for reading in span) > _EXPLAINED_MAX
+        if has_same_rate and has_more_viewers and _have_slowed(span) and not is_explained:
+            return Reading(fmean(rates), viewers_before)
+    return None
+
+
+def _have_slowed(readings: Sequence[Reading]) -> bool:
+    """Some viewers slow down at any time, for reasons of their own. So only a rise of their share counts."""
+    return readings[-1].slowed - min(reading.slowed for reading in readings) >= _SLOWED
+
+
+def slowed_share(by_provider: Mapping[str, Slowdown], own_provider: str) -> float:
+    """The share of the viewers who slow down, each weighted by their bitrate; 0 if they are in too few networks.
+
+    The provider with most of them is left out, since the fault may be on its path. A node inside a provider's network
+    has no such path to it.
+    """
+    named = [name for name in by_provider if name not in ("", own_provider)]
+    worst = max(named, key=lambda name: by_provider[name].slowed_kbps, default=None)
+    others = Slowdown.total(slowdown for name, slowdown in by_provider.items() if name != worst)
+    return others.slowed_kbps / others.kbps if len(others.networks) >= NETWORKS_MIN else 0.0
+
+
+class LearnedLimit(Struct, frozen=True):
+    """What a node tells the cluster, and stores."""
+
+    node: str
+    kbps: Count  # its own part; 0: it has found that a limit is gone
+    nodes: Count  # that served behind its link at that time, with itself
+
+
+def neighbours(view: ClusterView) -> list[NodeView]:
+    """The other members that may share this node's link: those of its zone address, or else of its zone."""
+    me = view.me
+    assert me
+    link = me.member.zone_url or me.member.zone
+    return [
+        node for node in view.nodes if node is not me and (node.member.zone_url or node.member.zone) == link
+    ]
+
+
+def count_serving(others: Iterable[NodeView]) -> int:
+    """How many nodes serve behind a link: this one, and those of its `neighbours` that take viewers."""
+    return 1 + sum(node.takes_viewers for node in others)
+
+
+def stored_kbps(limits: Mapping[str, LearnedLimit], name: str, others: Sequence[NodeView]) -> int:
+    """The learned limit of a node, from what it and its `neighbours` have told; 0 if there is none.
+
+    A common limit also holds for nodes that have learned nothing themselves. While nodes are missing, the others have
+    their parts. But further nodes make no part smaller, because each machine may have a limit of its own. A limit that
+    is too high costs no more than none, and is soon corrected.
+    """
+    own = limits.get(name)
+    told = [own, *(limits.get(node.name) for node in others)]
+    found = [limit for limit in told if limit and limit.kbps]
+    is_common = found and 2 * len(found) >= max(limit.nodes for limit in found)
+    if not is_common:
+        return own.kbps if own else 0
+    serving = count_serving(others)
+    sources = [own] if own else found
+    return median_low(round(limit.kbps * max(1, limit.nodes / serving)) for limit in sources)
+
+
+def spare_kbps(others: Iterable[NodeView]) -> float:
+    """What `neighbours` leave unused of their learned limits. On a common link, this node can send that on top."""
+    loads = (node.load.value for node in others if node.load and node.takes_viewers)
+    learned = (load for load in loads if load.bandwidth_is == "learned")
+    return sum(max(0.0, LINK_PAYLOAD * load.bandwidth_kbps - load.kbps) for load in learned)

@@ -1,0 +1,107 @@
+"""Gives `edge.decide.overload.learning` a reading each second, and passes on what it has learned.
+
+A learned limit is an order of its node. So other nodes know it, and it outlasts restarts.
+"""
+
+import time
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from edge.cache.base import NodeCache
+from edge.decide.orders.table import BANDWIDTHS
+from edge.decide.overload import learning
+from edge.decide.overload.judge import Strain
+from edge.decide.overload.learning import Bandwidth, LearnedLimit, Reading
+from edge.decide.overload.thresholds import PROCESSOR_WITH_STARTS
+from edge.gossip import GossipNode
+from edge.model import Durable, GossipEvent
+from edge.node.orders.events import DurableEvents
+from edge.node.viewers.health import HealthMonitor
+from edge.public.overload.protection import Overload
+from edge.state.bounded import BoundedDict
+
+_LIMITS_MAX = 4096
+
+
+@dataclass(eq=False, repr=False, kw_only=True)
+class BandwidthLearner:
+    """Learns the bandwidth of a node that has no `admission.kbps`."""
+
+    known: Bandwidth  # at first, the speed of its interfaces
+    gossip: GossipNode
+    overload: Overload  # counts the bytes, and applies the limit
+    health: HealthMonitor  # knows which viewers slow down
+    cache: NodeCache  # knows the faults of origins
+    events: DurableEvents
+    orders_max: int  # limits in the event log, which must keep room for operators' orders
+    on_event: Callable[[GossipEvent], None]
+
+    def __post_init__(self) -> None:
+        self._name = self.gossip.member.name
+        self._limits = BoundedDict[str, LearnedLimit](_LIMITS_MAX)  # by node
+        self._readings = deque[Reading](maxlen=learning.READINGS_KEPT)
+        self._read_at = time.monotonic()
+        self._bytes_total = 0  # at that time
+        self.events.subscribe(BANDWIDTHS, self._on_order)
+
+    def update(self, strain: Strain, lag_s: float, now: float) -> None:
+        """Add the last second."""
+        if self.overload.config.admission.kbps:
+            return
+        others = learning.neighbours(self.gossip.view())
+        stored_kbps = learning.stored_kbps(self._limits, self._name, others)
+        if stored_kbps != self.known.learned_kbps:
+            self.known = self.known.with_learned(stored_kbps)
+        self._readings.append(self._read(strain, lag_s, learning.spare_kbps(others), now))
+        before = self.known
+        self.known = learning.learn(before, list(self._readings), now)
+        self.overload.judge.bandwidth.set_limit(self.known)
+        if self.known.learned_kbps != before.learned_kbps:
+            limit = LearnedLimit(self._name, self.known.learned_kbps, learning.count_serving(others))
+            self._limits.put(self._name, limit)  # also if the log has no room for it
+            self.events.try_to_create(BANDWIDTHS, limit, self.orders_max)
+        if text := _describe(before, self.known):
+            self.on_event(GossipEvent("shortage", self._name, text, now))
+
+    def is_in_use(self, limit: LearnedLimit) -> bool:
+        """Whether an order is worth renewing."""
+        return limit.kbps > 0 and self.gossip.view().node(limit.node) is not None
+
+    def _read(self, strain: Strain, lag_s: float, spare_kbps: float, now: float) -> Reading:
+        traffic = self.overload.traffic
+        sent_kbit = (traffic.bytes_total - self._bytes_total) * 8 / 1000
+        elapsed_s = max(1.0, now - self._read_at)
+        self._bytes_total = traffic.bytes_total
+        self._read_at = now
+        is_strained = (
+            strain.processor >= PROCESSOR_WITH_STARTS
+            or strain.lacks_connections
+            or max(lag_s, strain.queue_s) >= self.overload.config.admission.lag_s
+        )
+        remedies = self.cache.remedies
+        has_slow_origin = any(link.is_congested(now) for link in remedies.links.states.values())
+        is_capped = self.overload.caps.zone_kbps is not None
+        return Reading(
+            kbps=sent_kbit / elapsed_s,
+            viewers=traffic.viewer_count(now),
+            slowed=learning.slowed_share(self.health.slowdowns, self.gossip.member.isp),
+            is_explained=is_strained or has_slow_origin or is_capped or bool(remedies.outages.streams),
+            is_full=self.overload.judge.bandwidth.is_full,
+            spare_kbps=spare_kbps if self.known.learned_kbps else 0.0,
+        )
+
+    def _on_order(self, event: Durable) -> None:
+        if limit := BANDWIDTHS.read(event):
+            self._limits.put(limit.node, limit)
+
+
+def _describe(before: Bandwidth, after: Bandwidth) -> str:
+    """What operators should know of a change; empty if nothing."""
+    if after.kbps == before.kbps:
+        begins_trial = after.is_trying and not before.is_trying
+        return f"tries whether its link carries more than {after.kbps / 1000:g} Mb/s" if begins_trial else ""
+    if before.kbps and not 0 < after.kbps < before.kbps:
+        outcome = f"its limit is now {after.kbps / 1000:g} Mb/s" if after.kbps else "it knows no limit now"
+        return f"has sent more than {before.kbps / 1000:g} Mb/s, so {outcome}"
+    return f"has learned that its link carries {after.kbps / 1000:g} Mb/s: more viewers brought no more bytes"
