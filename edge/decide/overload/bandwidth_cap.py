@@ -36,6 +36,8 @@ _PATIENCE_MAX = 16
 _FALL_MIN = 1.1  # factors by which the cap changes at least; each change is an event
 _RISE_MIN = 1.3
 _FOLLOW_DWELLS = 2.0  # until players have followed a cap
+_CROWDED = 1.1  # viewers over those who fit at the lowest bitrate
+_CROWDED_USE = 0.7  # share of the bandwidth; with less, their stream needs less than its playlist states
 _FULL = 0.9  # load at or above which the bandwidth holds viewers back
 _TRIAL_VIEWERS = 1.1  # factor of the capacity during a trial; with more, a cap would follow it
 
@@ -62,6 +64,7 @@ class BandwidthCap:
         self._config = config
         self.limit_kbps = bandwidth_kbps
         self.limit_source = "set"  # one of `BANDWIDTH_SOURCES`
+        self._follows_count = not bandwidth_kbps  # whether `node.capacity` stands for the bandwidth
         self._is_trying = False  # whether the link carries more than the limit
         # Whether the operator has set the floor, by `ladder_kbps` or by limiting the level.
         self._has_own_floor = config.ladder_kbps is not None or config.level_max <= 2
@@ -98,22 +101,20 @@ class BandwidthCap:
 
     def set_limit(self, known: Bandwidth) -> None:
         """Use a bandwidth that the node has found out itself."""
-        if known.kbps and not 0 < self.limit_kbps <= known.kbps:
-            # The link has been full without the node knowing it, so viewers may have got less than they want.
-            self._wanted_kbps = max(self._wanted_kbps, known.wanted_kbps)
         self.limit_kbps = known.kbps
         self.limit_source = known.source
         self._is_trying = known.is_trying and known.kbps > 0
 
     def set_renditions(self, lowest_kbps: float, highest_kbps: float) -> None:
         """Note the bitrates between which viewers can choose, as means; 0: unknown."""
-        if self.limit_kbps and lowest_kbps and not self._lowest_kbps:
+        if not self._follows_count and lowest_kbps and not self._lowest_kbps:
             self._wanted_kbps = 0.0  # the estimate begins again, at the highest rendition
         self._lowest_kbps = lowest_kbps
         self._highest_kbps = highest_kbps
 
     def update(self, use: LinkUse, now: float) -> None:
         """Begin, change or end the cap, and find how many viewers fit: at the wanted bitrate, and at the lowest."""
+        self._follows_count = use.capacity > 0 and not self.limit_kbps
         self._estimate_wanted(use, now - self._updated_at)
         self._updated_at = now
         # If the bandwidth is unknown, it is taken to be just enough for the configured number of viewers.
@@ -128,6 +129,10 @@ class BandwidthCap:
         if self.limit_kbps:
             self.viewers = self.limit_kbps / self._wanted_kbps if self._wanted_kbps else math.inf
             at_lowest = self.limit_kbps / self._least_kbps(now) if use.may_cap else 0.0
+            # If far too many are in, each gets less than the lowest bitrate. That must not look like room for more.
+            is_crowded = use.viewers > _CROWDED * self.viewers_max
+            if is_crowded and self._present_kbps >= _CROWDED_USE * self.limit_kbps:
+                at_lowest = min(at_lowest, self.viewers_max)
             self.viewers_max = max(self.viewers, at_lowest)
             if self._is_trying:  # only as many as a cap could make room for again
                 self.viewers = min(_TRIAL_VIEWERS * self.viewers, self.viewers_max)
@@ -179,7 +184,7 @@ class BandwidthCap:
         if not (use.viewers and use.may_cap):
             self._wanted_kbps = latest_kbps
         elif not self._wanted_kbps:  # the first estimate errs on the high side
-            self._wanted_kbps = max(latest_kbps, self._highest_kbps if self.limit_kbps else 0)
+            self._wanted_kbps = max(latest_kbps, 0 if self._follows_count else self._highest_kbps)
         else:
             kbps = self._viewer_kbps
             if self._cap_kbps is None:  # under a cap, the estimate does not follow what viewers get
@@ -190,9 +195,9 @@ class BandwidthCap:
 
     def _wanted_fall_s(self, use: LinkUse) -> float:
         """How slowly the estimate falls. The fuller the link, the less a low bitrate says about what viewers want."""
-        if not self.limit_kbps:
+        if self._follows_count:
             return _WANTED_FALL_S
-        used = self._present_kbps / self.limit_kbps
+        used = self._present_kbps / (self.limit_kbps or math.inf)
         if used >= LINK_MEDIA:
             return math.inf
         is_rush = use.viewers > _RUSH * self._present_viewers

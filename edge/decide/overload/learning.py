@@ -12,8 +12,8 @@ everybody down, but each further viewer still brings bytes.
 
 A limit rises when the node sends more, and is forgotten when it sends much more. A node that keeps to its limit would
 never see that. So while the limit holds viewers back, the node makes a trial now and then: it lifts its bitrate cap,
-and takes a few more viewers, until viewers slow down. The first trial comes as soon as the node is full, so that an
-outdated limit does no harm.
+and takes a few more viewers, until more viewers slow down. A limit is also on trial when it has just been found, and when
+the node is full for the first time in a while. So a wrong or outdated one caps nobody.
 
 Nodes of one zone may be behind one link, and nodes of one zone address are behind one balancer. Each learns its own
 part. If half of them have found a limit, it is taken to be a common one.
@@ -30,7 +30,7 @@ from edge.decide.overload.thresholds import LINK_PAYLOAD
 from edge.model import Count
 from edge.state.reports import round_to_two_digits
 from edge.state.view import ClusterView, NodeView
-from edge.state.viewers.session_health import NETWORKS_MIN, Slowdown
+from edge.state.viewers.slowdown import NETWORKS_MIN, Slowdown
 
 # The node compares three periods of equal length. Short ones suit a rush, and long ones a crowd that grows slowly.
 _PERIODS_S = (4, 6, 8, 12, 18, 30, 48, 72, 120, 180, 300)
@@ -40,9 +40,11 @@ READINGS_KEPT = 3 * _PERIODS_S[-1]
 _EQUAL = 0.03
 _CHANCE = 2.5
 _GROWTH = 3  # the viewers must have grown by so many times that difference
+# Packet loss makes viewers step down too, and may begin with a rush. So steps count only from such periods on.
+_STEPS_PERIOD_S = 12
 _SLOWED = 0.25  # by which the share of the viewers who slow down must have risen
 _EXPLAINED_MAX = 0.25  # share of the seconds in which something else may have held viewers back
-_CARRIED_S = 12  # buffers on the way take more than the link for some seconds
+_CARRIED_S = 24  # buffers on the way take more than the link for some seconds
 # Factors of a limit. Smaller changes are chance, and the figure should not jump.
 _RISE = 1.05
 _FALL = 0.85
@@ -56,7 +58,8 @@ class Reading(NamedTuple):
 
     kbps: float  # of the bodies that it has sent
     viewers: int
-    slowed: float = 0.0  # see `slowed_share`
+    waiting: float = 0.0  # see `slowed_shares`
+    slowed: float = 0.0
     is_explained: bool = False  # a bitrate cap, the origin or the processor holds viewers back
     is_full: bool = False  # the limit holds them back
     spare_kbps: float = 0.0  # that other nodes leave unused of a link which this one may share
@@ -68,8 +71,7 @@ class Bandwidth(NamedTuple):
     interface_kbps: int = 0  # the speed of its network interfaces
     learned_kbps: int = 0
     found_kbps: int = 0  # `learned_kbps` before it has risen
-    wanted_kbps: float = 0.0  # what a viewer got when the link became full
-    tried_at: float = -math.inf  # when the limit was found, or its last trial began
+    tried_at: float = -math.inf  # when the last trial began
     is_trying: bool = False
 
     @property
@@ -93,13 +95,14 @@ def learn(known: Bandwidth, readings: Sequence[Reading], now: float) -> Bandwidt
     carried_kbps = sum(reading.kbps - reading.spare_kbps for reading in recent) / _CARRIED_S / LINK_PAYLOAD
     if known.kbps and carried_kbps > _RISE * known.kbps:
         return _exceeded(known, carried_kbps)._replace(tried_at=now, is_trying=True)
-    if full := _find_full_link(readings):
-        kbps = round_to_two_digits(full.kbps / LINK_PAYLOAD)
-        if not known.kbps or kbps < _FALL * known.kbps:
-            return Bandwidth(known.interface_kbps, kbps, kbps, full.kbps / full.viewers, tried_at=now)
+    full_kbps = round_to_two_digits(_rate_of_full_link(readings) / LINK_PAYLOAD)
+    if 0 < full_kbps < _FALL * (known.kbps or math.inf):
+        return known.with_learned(full_kbps)._replace(tried_at=now, is_trying=True)
     tried_s = now - known.tried_at
     if known.is_trying:
-        is_over = tried_s >= _TRIAL_MAX_S or _have_slowed(readings[-1 - int(tried_s) :])
+        is_over = tried_s >= _TRIAL_MAX_S or _has_risen(
+            [reading.slowed for reading in readings[-1 - int(tried_s) :]]
+        )
         return known._replace(is_trying=not is_over)
     if readings[-1].is_full and tried_s >= TRIAL_EVERY_S:
         return known._replace(tried_at=now, is_trying=True)
@@ -115,10 +118,10 @@ def _exceeded(known: Bandwidth, carried_kbps: float) -> Bandwidth:
     return known._replace(learned_kbps=round(carried_kbps))
 
 
-def _find_full_link(readings: Sequence[Reading]) -> Reading | None:
-    """The rate of a link that is full now, with the viewers that it had at first; None without both signs."""
+def _rate_of_full_link(readings: Sequence[Reading]) -> float:
+    """What the node sends, kbit/s, if both signs show that its link is full; else 0."""
     if readings[-1].slowed < _SLOWED:
-        return None
+        return 0.0
     for period_s in _PERIODS_S:
         span = readings[-3 * period_s :]
         if len(span) < 3 * period_s:
@@ -126,24 +129,29 @@ def _find_full_link(readings: Sequence[Reading]) -> Reading | None:
         periods = span[:period_s], span[period_s:-period_s], span[-period_s:]
         rates = [fmean(reading.kbps for reading in period) for period in periods]
         # Viewers take some seconds to reach their bitrates, so those count who were there when a period began.
-        viewers_before = max(1, periods[0][0].viewers)
-        viewers_after = periods[2][0].viewers
-        tolerance = _EQUAL + _CHANCE / math.sqrt(max(1, viewers_after) * period_s)
-        has_same_rate = max(rates) < (1 + tolerance) * min(rates)
-        has_more_viewers = viewers_after >= (1 + _GROWTH * tolerance) * viewers_before
+        first, middle, last = (max(1, period[0].viewers) for period in periods)
+        tolerance = _EQUAL + _CHANCE / math.sqrt(last * period_s)
+        # Buffers take more than the link while it becomes full, so the rate may fall more than it may rise.
+        has_same_rate = (
+            max(rates) < (1 + tolerance) * min(rates) and rates[2] < (1 + tolerance / 2) * rates[0]
+        )
+        has_more_viewers = last >= (1 + _GROWTH * tolerance) * first
+        have_slowed = _has_risen([reading.waiting for reading in span])
+        if period_s >= _STEPS_PERIOD_S and last >= (1 + tolerance) * middle:  # the crowd still grows
+            have_slowed |= _has_risen([reading.slowed for reading in span])
         is_explained = fmean(reading.is_explained for reading in span) > _EXPLAINED_MAX
-        if has_same_rate and has_more_viewers and _have_slowed(span) and not is_explained:
-            return Reading(fmean(rates), viewers_before)
-    return None
+        if has_same_rate and has_more_viewers and have_slowed and not is_explained:
+            return fmean(rates[1:])
+    return 0.0
 
 
-def _have_slowed(readings: Sequence[Reading]) -> bool:
+def _has_risen(shares: Sequence[float]) -> bool:
     """Some viewers slow down at any time, for reasons of their own. So only a rise of their share counts."""
-    return readings[-1].slowed - min(reading.slowed for reading in readings) >= _SLOWED
+    return shares[-1] - min(shares) >= _SLOWED
 
 
-def slowed_share(by_provider: Mapping[str, Slowdown], own_provider: str) -> float:
-    """The share of the viewers who slow down, each weighted by their bitrate; 0 if they are in too few networks.
+def slowed_shares(by_provider: Mapping[str, Slowdown], own_provider: str) -> tuple[float, float]:
+    """The shares of the viewers who wait, and who have slowed down in any way; 0 if they are in too few networks.
 
     The provider with most of them is left out, since the fault may be on its path. A node inside a provider's network
     has no such path to it.
@@ -151,7 +159,9 @@ def slowed_share(by_provider: Mapping[str, Slowdown], own_provider: str) -> floa
     named = [name for name in by_provider if name not in ("", own_provider)]
     worst = max(named, key=lambda name: by_provider[name].slowed_kbps, default=None)
     others = Slowdown.total(slowdown for name, slowdown in by_provider.items() if name != worst)
-    return others.slowed_kbps / others.kbps if len(others.networks) >= NETWORKS_MIN else 0.0
+    if len(others.networks) < NETWORKS_MIN or not others.kbps:
+        return 0.0, 0.0
+    return others.waiting_kbps / others.kbps, others.slowed_kbps / others.kbps
 
 
 class LearnedLimit(Struct, frozen=True):

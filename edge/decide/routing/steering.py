@@ -256,10 +256,13 @@ class SteeringTable:
         self, shard: Shard, distances: Mapping[str, int], skipped_before: SkippedNodes, skipped: _Skipped
     ) -> Iterator[NodeView]:
         """Nodes of other zones that are not full: the first of each zone by distance, then the second of each."""
-        zones = (zone for zone in self._zones if zone != shard.zone)
-        nearest = sorted(
-            zones, key=lambda zone: (self._in_other_region(shard.zone, zone), distances.get(zone, 0), zone)
-        )
+
+        def rank(zone: str) -> tuple[bool, int, float]:
+            """Zones that are equally near share the shards, so that a crowd does not fill one after the other."""
+            chance = hash_fraction(f"{shard.zone}/{shard.number} {zone}")
+            return self._in_other_region(shard.zone, zone), distances.get(zone, 0), chance
+
+        nearest = sorted((zone for zone in self._zones if zone != shard.zone), key=rank)
         remaining = [
             self._nodes_with_capacity(self._zones[zone], shard, skipped_before, skipped) for zone in nearest
         ]

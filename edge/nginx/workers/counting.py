@@ -140,7 +140,7 @@ class LogCounter:
             if line.user_agent == self.own_user_agent or line.for_node:
                 continue
             done = self._finished(line)
-            if self.request_log and line.ended_s:
+            if self.request_log and line.method:
                 self.request_log.add(done, line.ended_s, line.duration_s)
             if line.cache_status == SHED:
                 self.requests.on_refused(done.viewer, done.address, done.user_agent, DEGRADED)
@@ -179,7 +179,7 @@ class LogCounter:
             line.method, path, target, kind, service, line.entry != "",
             address, line.user_agent, session, line.token_id, line.subscriber_id,
             line.status, line.sent_cache_status, line.size_bytes, line.cmcd, headers, line.byte_range,
-            line.key_reference,
+            line.key_reference, line.ended_s - line.duration_s, line.ended_s,
         )  # fmt: skip
 
     def _sample(self, done: Finished, now: float) -> None:

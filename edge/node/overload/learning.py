@@ -82,10 +82,12 @@ class BandwidthLearner:
         remedies = self.cache.remedies
         has_slow_origin = any(link.is_congested(now) for link in remedies.links.states.values())
         is_capped = self.overload.caps.zone_kbps is not None
+        waiting, slowed = learning.slowed_shares(self.health.slowdowns, self.gossip.member.isp)
         return Reading(
             kbps=sent_kbit / elapsed_s,
             viewers=traffic.viewer_count(now),
-            slowed=learning.slowed_share(self.health.slowdowns, self.gossip.member.isp),
+            waiting=waiting,
+            slowed=slowed,
             is_explained=is_strained or has_slow_origin or is_capped or bool(remedies.outages.streams),
             is_full=self.overload.judge.bandwidth.is_full,
             spare_kbps=spare_kbps if self.known.learned_kbps else 0.0,

@@ -26,7 +26,8 @@ from edge.public.routing.steering_reports import RerouteReports
 from edge.public.viewers.health import SURVEY_EVERY_S, HealthMeter, Survey, add_surveys
 from edge.state.bounded import BoundedDict
 from edge.state.places import ZoneIsp
-from edge.state.viewers.session_health import Slowdown, State
+from edge.state.viewers.session_health import State
+from edge.state.viewers.slowdown import Slowdown
 
 _ENDED_SHARE = 0.25  # of the viewers; if their stream has ended, nobody counts as vanished
 _ENDED_FOR_S = 30.0

@@ -3,6 +3,7 @@
 The main process creates it from its own response, and a worker from a line of nginx's log.
 """
 
+import time
 from collections.abc import Mapping
 
 from msgspec import Struct
@@ -41,6 +42,8 @@ class Finished(Struct, gc=False):
     headers: Mapping[str, str] = {}  # at least those of CMCD
     byte_range: str = ""  # the Range field
     key_reference: str = ""  # see `TokenUse.record`
+    began_s: float = 0.0  # exact times, by any one clock
+    ended_s: float = 0.0
 
     @classmethod
     def of(cls, request: Request, response: Response, size_bytes: int) -> Finished:
@@ -52,7 +55,7 @@ class Finished(Struct, gc=False):
             request.address, request.user_agent, request.session,
             holder.token_id, holder.subscriber_id,
             response.status, response.headers.get("Cache-Status", ""), size_bytes, request.cmcd, request.headers,
-            request.headers.get("Range", ""), response.key_reference,
+            request.headers.get("Range", ""), response.key_reference, request.received_at, time.monotonic(),
         )  # fmt: skip
 
     @property

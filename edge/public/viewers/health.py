@@ -28,16 +28,8 @@ from edge.state.networks import client_network, wider_network
 from edge.state.viewers.active import Viewers
 from edge.state.viewers.counts import Selection, ViewerCounts
 from edge.state.viewers.refused import Refusal, RefusedViewers
-from edge.state.viewers.session_health import (
-    BUFFER_SEGMENTS,
-    Goodput,
-    Segment,
-    SessionHealth,
-    Slowdown,
-    State,
-    slowdowns,
-    sum_slowdowns,
-)
+from edge.state.viewers.session_health import BUFFER_SEGMENTS, Goodput, Segment, SessionHealth, State
+from edge.state.viewers.slowdown import SessionSpeed, Slowdown, slowdowns, sum_slowdowns
 
 SURVEY_EVERY_S = 1.0
 SESSIONS_MAX = 256
@@ -86,6 +78,7 @@ class HealthMeter:
     def __post_init__(self) -> None:
         self._refused = RefusedViewers()
         self._sessions: dict[str, SessionHealth] = {}  # by viewer
+        self._speeds: dict[str, SessionSpeed] = {}  # of the same viewers
         self._goodputs: dict[str, Goodput] = {}  # by viewer, if its zone is known; they outlast a silence
         self._mask = 0  # a session is followed if its hash has none of these bits: with 0b11, every fourth
         self._numbers = BoundedDict[str, _Numbers](_TRACKS_MAX)  # track → its newest segment number
@@ -107,6 +100,9 @@ class HealthMeter:
             goodput.requested_at = now
         if request.kind is Kind.PLAYLIST:
             session.playlist = request.path
+            self._speeds[viewer].on_playlist(request.ended_s)
+        else:
+            self._speeds[viewer].on_media(request.began_s)
         # An error of the client counts only for a session that has played a live segment.
         if status >= _SERVER_ERROR or (status >= _FAILED_FROM and status != _WRONG_RANGE and session.track):
             session.on_failure(self._segment(request.target), now)
@@ -118,6 +114,8 @@ class HealthMeter:
         segment = self._segment(request.target, now)
         if goodput := self._goodputs.get(viewer):
             goodput.on_segment(segment, request.size_bytes, now)
+        if segment:
+            self._speeds[viewer].on_segment(segment, request.size_bytes, now, is_variant=is_variant)
         cmcd = request.cmcd
         fields = request.cmcd_fields
         # Parsing CMCD takes longer than all the rest. It matters only if the model's buffer is empty, which the
@@ -125,8 +123,6 @@ class HealthMeter:
         may_matter = session.is_empty(segment, now) or "bs" in cmcd or "bs" in "".join(fields)
         said = parse(cmcd, fields) if may_matter else NOTHING
         session.on_segment(segment, now, buffer_s=(said.bl or 0) / 1000, has_stalled=said.bs)
-        if segment and is_variant:
-            session.on_variant(segment, request.size_bytes, now)
 
     def on_refused(self, viewer: str, address: str, user_agent: str, refusal: str, now: float) -> None:
         """Count a viewer as refused. `refusal` is the `Response.refusal`: overload, location, or a token's fault."""
@@ -165,16 +161,15 @@ class HealthMeter:
             if zone
         ]
         paths = sum_paths((*by_place, *self._samples(playing, now)))
-        refused = self._refused
-        return Survey(
-            counts, refused.by_reason(now), refused.overflowed, paths, slowdowns(self._sessions.values(), now)
-        )
+        by_provider = slowdowns(self._speeds.values(), now)
+        return Survey(counts, self._refused.by_reason(now), self._refused.overflowed, paths, by_provider)
 
     def _forget_silent(self, now: float) -> None:
         """Stop following sessions that have ended. If few are left, follow twice as many from now on."""
         self._sessions = {
             name: session for name, session in self._sessions.items() if self.viewers.is_active(name, now)
         }
+        self._speeds = {name: self._speeds[name] for name in self._sessions}
         self._goodputs = {
             name: goodput
             for name, goodput in self._goodputs.items()
@@ -203,7 +198,8 @@ class HealthMeter:
             return None
         place = self.locator.place_of_address(request.address)
         network = client_network(request.address)
-        self._sessions[viewer] = SessionHealth((place.zone, place.isp), wider_network(network))
+        self._sessions[viewer] = SessionHealth((place.zone, place.isp))
+        self._speeds[viewer] = SessionSpeed(place.isp, wider_network(network))
         if place.zone and viewer not in self._goodputs:  # goodput rates the path from a zone, so it needs one
             self._goodputs[viewer] = Goodput(network, now)
         if len(self._sessions) > SESSIONS_MAX:

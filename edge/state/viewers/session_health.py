@@ -3,13 +3,11 @@
 Each segment adds its duration to the buffer of its track, and time drains it. A segment that finds it empty has caused
 a stall. Times are monotonic seconds.
 
-A track is one rendition of a stream, and a variant is one of the tracks between which a player chooses by its
-throughput. The goodput is the rate at which a session receives media.
+A track is one rendition of a stream. The goodput is the rate at which a session receives media.
 """
 
 import math
-from collections import defaultdict, deque
-from collections.abc import Iterable
+from collections import deque
 from dataclasses import dataclass, field
 from enum import Enum
 from typing import NamedTuple
@@ -29,8 +27,6 @@ _USUAL_TAU_S = 600.0
 _RESPONSES_MAX = 128  # enough for the parts of a low-latency stream
 _RECENT_MAX = 4  # segments, of video, audio and subtitles
 _KBIT_PER_BYTE = 0.008
-_SLOWED_S = 30.0  # for which a step down counts
-NETWORKS_MIN = 4  # in which viewers must slow down; fewer may have bad links of their own
 
 
 class State(Enum):
@@ -63,27 +59,10 @@ class Segment(NamedTuple):
         return "" if self.number is None else self.track
 
 
-class Slowdown(NamedTuple):
-    """How many of some viewers slow down. Each network counts as one viewer, with the mean bitrate of its own."""
-
-    kbps: float = 0.0  # of all, before they slowed down
-    slowed_kbps: float = 0.0  # of those who did
-    networks: frozenset[str] = frozenset()  # of these; at most `NETWORKS_MIN`
-
-    @classmethod
-    def total(cls, parts: Iterable[Slowdown]) -> Slowdown:
-        """The sum of some."""
-        kbps, slowed_kbps, networks = zip(cls(), *parts, strict=True)
-        some_networks = sorted(frozenset[str]().union(*networks))[:NETWORKS_MIN]
-        return cls(sum(kbps), sum(slowed_kbps), frozenset(some_networks))
-
-
 @dataclass(slots=True)
 class _Track:
     number: int | None
     empty_at: float
-    sent_at: float  # its last segment
-    behind_s: float = 0.0  # by how much its latest segments have taken longer than they play
 
 
 @dataclass(slots=True, eq=False)
@@ -91,7 +70,6 @@ class SessionHealth:
     """The buffers of one session."""
 
     place: tuple[str, str]  # zone and provider
-    network: str = ""  # see `wider_network`
     playlist: str = ""  # the path of the last one that it has requested
     track: str = ""  # of the last live segment that it has got
     _tracks: dict[str, _Track] = field(default_factory=dict)  # by `Segment.buffer`
@@ -99,10 +77,6 @@ class SessionHealth:
     _failed_track: _Track | None = None
     _failed_at: float = -math.inf
     _late_until: float = -math.inf
-    _variant: str = ""  # the track that it plays
-    _variant_kbps: float = 0.0  # of its last segment
-    _former_kbps: float = 0.0  # before it slowed down
-    _slowed_until: float = -math.inf
 
     def is_empty(self, segment: Segment | None, now: float) -> bool:
         """Whether the buffer for a segment has run out."""
@@ -125,25 +99,6 @@ class SessionHealth:
         # It counts as late for as long as the stall has lasted, so the share of late sessions is that of stalled time.
         if late_s > 0:
             self._late_until = max(self._late_until, now + min(late_s, _REMEMBERED_S))
-            self._slow_down(now)
-
-    def on_variant(self, segment: Segment, size_bytes: int, now: float) -> None:
-        """The segment belongs to a variant. Only a change of variant shows a step, since any segment can be small."""
-        kbps = _KBIT_PER_BYTE * size_bytes / segment.duration_s
-        if segment.track != self._variant:
-            if kbps < self._variant_kbps:
-                self._slow_down(now)
-            else:
-                self._slowed_until = -math.inf
-        self._variant = segment.track
-        self._variant_kbps = kbps
-
-    def slowdown(self, now: float) -> Slowdown:
-        """Whether it has lately stepped down, fallen behind or stalled. Without a known variant, it counts 1 kbit/s."""
-        if now >= self._slowed_until:
-            return Slowdown(max(1.0, self._variant_kbps))
-        kbps = max(1.0, self._former_kbps)
-        return Slowdown(kbps, kbps, frozenset({self.network}))
 
     def on_failure(self, segment: Segment | None, now: float) -> None:
         """A request has failed: for a live segment, or for something else."""
@@ -174,14 +129,8 @@ class SessionHealth:
         # Skipped segments have come from other nodes, and have filled the buffer too.
         late_s = now - track.empty_at - (advance - 1) * duration_s if track else 0.0
         if track is None or not 0 < advance <= _SKIPPED_MAX or late_s > _PAUSE_S:  # a start, seek or pause
-            self._begin(segment.buffer, _Track(segment.number, now + usual_s, now))
+            self._begin(segment.buffer, _Track(segment.number, now + usual_s))
             return 0.0
-        # Players learn of a segment up to one duration after it has appeared, so only a longer delay counts.
-        took_longer_s = now - track.sent_at - advance * duration_s * _CREDIT_BELOW
-        track.behind_s = min(max(0.0, track.behind_s + took_longer_s), 2 * duration_s)
-        track.sent_at = now
-        if track.behind_s > duration_s:
-            self._slow_down(now)
         # A player that reports a good buffer is believed.
         if buffer_s >= (BUFFER_SEGMENTS - 1) * duration_s:
             late_s = min(late_s, -buffer_s + duration_s)  # the download has taken some of it
@@ -193,38 +142,12 @@ class SessionHealth:
         self._latest = track
         return late_s
 
-    def _slow_down(self, now: float) -> None:
-        if now >= self._slowed_until:
-            self._former_kbps = self._variant_kbps
-        self._slowed_until = now + _SLOWED_S
-
     def _begin(self, name: str, track: _Track) -> None:
         """Follow a track from now on, in place of the one that ran empty first if there are too many."""
         if name not in self._tracks and len(self._tracks) == _TRACKS_MAX:
             del self._tracks[min(self._tracks, key=lambda track_name: self._tracks[track_name].empty_at)]
         self._tracks[name] = self._latest = track
         self._failed_at = -math.inf  # the player has changed to another bitrate
-
-
-def slowdowns(sessions: Iterable[SessionHealth], now: float) -> dict[str, Slowdown]:
-    """The slowdown of the sessions that play live streams, by provider."""
-    by_network = defaultdict[tuple[str, str], list[Slowdown]](list)
-    for session in sessions:
-        if session.track:
-            by_network[session.place[1], session.network].append(session.slowdown(now))
-    means = []
-    for (provider, _), parts in by_network.items():
-        kbps, slowed_kbps, networks = Slowdown.total(parts)
-        means.append((provider, Slowdown(kbps / len(parts), slowed_kbps / len(parts), networks)))
-    return sum_slowdowns(means)
-
-
-def sum_slowdowns(parts: Iterable[tuple[str, Slowdown]]) -> dict[str, Slowdown]:
-    """The sum for each provider."""
-    by_provider = defaultdict[str, list[Slowdown]](list)
-    for provider, slowdown in parts:
-        by_provider[provider].append(slowdown)
-    return {provider: Slowdown.total(own) for provider, own in by_provider.items()}
 
 
 def _is_empty(track: _Track | None, now: float) -> bool:
