@@ -455,6 +455,7 @@ class Node:
             "quality": self.serving.quality.run,  # after "health", whose figures it uses
             "census": self.serving.census.run,
             "unknown-tracks": self.serving.unknown_tracks.run,
+            "bitrates": self.serving.bitrates.run,
             "load-visits": LoadVisitor(self.gossip, self.serving.routes.last_paths, self._peer_tls).run,
             "contact": ContactMonitor(
                 self.gossip, self._is_alone, self._discovery.addresses, lambda: self._joining.problem

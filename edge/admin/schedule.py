@@ -16,6 +16,7 @@ from edge.decide.orders.schedule import (
     validate_event,
 )
 from edge.decide.orders.table import SCHEDULED_EVENTS, TTL_MAX_S
+from edge.decide.overload.summary import summarize_bandwidth
 from edge.http.keys import BadTargetError, normal_target
 from edge.model import BODY_MAX_BYTES, ConfigError
 from edge.node.orders.events import DurableEvents
@@ -85,6 +86,7 @@ class ScheduleApi:
             "nodes": available.nodes,
             "capacity": available.total,
             "safe_capacity": available.safe,
+            "bandwidth": summarize_bandwidth(view)._asdict(),
             "safe_load": self.schedule.config.safe_load,
             "scale_up_minutes": self.schedule.config.scale_up_minutes,
             "events": [

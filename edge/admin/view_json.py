@@ -8,6 +8,7 @@ from msgspec.structs import asdict
 
 from edge.cache.backend import Figures
 from edge.cache.counters import CacheCounters
+from edge.decide.overload.summary import summarize_bandwidth
 from edge.decide.viewers.census import Census
 from edge.model import PROTOCOL_TAG, RegionSum
 from edge.state.view import ClusterView, NodeView, Partition
@@ -45,6 +46,7 @@ def view_json(
             "mbps": round(sum(load.kbps for load in loads) / 1000, 1),
             "rps": sum(load.rps for load in loads),
         },
+        "bandwidth": summarize_bandwidth(view)._asdict(),
         "partition": partition_json(view.partition, now),
         "regions": {region: _region_json(sums) for region, sums in sorted(view.regions.items())},
         "members": [node_json(node, now) for node in view.nodes],
@@ -141,6 +143,8 @@ def _load_json(node: NodeView, now: float) -> dict[str, Any] | None:
         "rps": load.rps,
         "capacity": load.capacity,
         "ratio": round(load.ratio, 3),
+        "bandwidth_mbps": load.bandwidth_kbps / 1000 or None,
+        "bandwidth_is": load.bandwidth_is,
         "health": load.health,
         "loop_lag_ms": load.lag_ms,
         "level": load.level,

@@ -137,6 +137,9 @@ def status(admin: str, output: str) -> None:
         f"{data['safe_load']:.0%} of {format_count(data['capacity'])}; "
         f"this node's clock differs by {round(-1000 * data['clock_ahead_s']):+d} ms from the cluster's"
     )
+    click.echo(f"bandwidth: {data['bandwidth']['text']}")
+    if advice := data["bandwidth"]["advice"]:
+        click.echo(advice)
     if not data["events"]:
         click.echo("no planned events")
     for event in data["events"]:

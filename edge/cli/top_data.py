@@ -42,6 +42,7 @@ class ClusterSummary:
     streams: int
     capacity: int  # of the nodes that are alive
     mbps: float
+    bandwidth: str  # the limits of the nodes, in words
     rps: int
     hit_ratio: float | None  # of the answering node, recently; None before its first request
     mode: str
@@ -97,6 +98,7 @@ def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: flo
         streams=totals["streams"],
         capacity=sum(load["capacity"] for load in alive),
         mbps=totals["mbps"],
+        bandwidth=view["bandwidth"]["text"],
         rps=totals["rps"],
         hit_ratio=hit_ratio,
         mode=monsoon["mode"],

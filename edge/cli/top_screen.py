@@ -113,6 +113,8 @@ def _header(
     head = snapshot.head
     summary = map(_line, summary_lines(snapshot.viewers, width, text_lines))
     lines = [_title_line(head, sort, width), _traffic_line(head), *summary, _members_line(snapshot)]
+    if text_lines > 1:  # there is room
+        lines.insert(-1, _line(Text("Bandwidth".ljust(NAME_WIDTH) + printable(head.bandwidth))))
     if snapshot.services:
         lines.append(_services_line(snapshot.services))
     if head.cut:

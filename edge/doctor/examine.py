@@ -15,7 +15,14 @@ from edge.doctor import clocks, proxies
 from edge.doctor.addresses import Addresses
 from edge.doctor.congestion import check_congestion_control
 from edge.doctor.failover import check_encoders, check_failover
-from edge.doctor.members import AdminError, ListedMember, check_members, fetch_json, fetch_members
+from edge.doctor.members import (
+    AdminError,
+    ListedMember,
+    check_bandwidth,
+    check_members,
+    fetch_json,
+    fetch_members,
+)
 from edge.doctor.name_servers import check_name_servers
 from edge.doctor.nodes import NodeAnswer, Nodes
 from edge.doctor.playback import PlaybackCheck
@@ -94,6 +101,7 @@ async def _ask_nodes(viewer: Viewer, nodes: Nodes, admin: Admin) -> None:
     checks = [_check_dns(viewer, admin, is_its_cluster=members is not None)]
     if members is not None:
         checks += [check_members(viewer.report, nodes, members), _check_encoders(viewer, nodes, admin)]
+        checks.append(check_bandwidth(viewer.report, admin.http, admin.url))
     elif used:
         viewer.report.add(
             "note", "encoders", "Not checked. With --admin, a node asks the origin and its backups."

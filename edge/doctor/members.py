@@ -2,6 +2,7 @@
 
 import asyncio
 from collections import Counter
+from contextlib import suppress
 
 import aiohttp
 import msgspec
@@ -38,8 +39,14 @@ class ListedMember(msgspec.Struct):
         return self.tags.get(ZONE_URL_TAG, "").rstrip("/")
 
 
+class _Bandwidth(msgspec.Struct):
+    text: str = ""
+    advice: str = ""
+
+
 class _View(msgspec.Struct):
     members: list[ListedMember]
+    bandwidth: _Bandwidth = msgspec.field(default_factory=_Bandwidth)
 
 
 class AdminError(Exception):
@@ -54,6 +61,14 @@ async def fetch_members(http: aiohttp.ClientSession, admin: str) -> list[ListedM
     """
     view = await fetch_json(http, admin, "/v1/view", _View)
     return [member for member in view.members if member.status != "left"]
+
+
+async def check_bandwidth(report: Diagnosis, http: aiohttp.ClientSession, admin: str) -> None:
+    """Say which limits the nodes have, and how to teach those that know none."""
+    with suppress(AdminError):  # it has just listed the members
+        found = (await fetch_json(http, admin, "/v1/view", _View)).bandwidth
+        if found.text:
+            report.add("note" if found.advice else "ok", "bandwidth", f"Limits: {found.text}.", found.advice)
 
 
 async def fetch_json[Body](

@@ -44,6 +44,7 @@ from edge.nginx.workers.snapshots import Snapshots
 from edge.nginx.workers.totals import Totals
 from edge.node.cdns import Cdns
 from edge.node.member_queries import MemberQueries
+from edge.node.overload.bitrates import BitrateFinder
 from edge.node.services import Services, s3_key_files
 from edge.node.viewers.census import CensusTaker
 from edge.node.viewers.health import HealthMonitor
@@ -217,6 +218,7 @@ class Serving:
         self.shared_viewers = SharedViewers(gossip, self.queries, self.traffic, self.overload, self.front)
         self.census = CensusTaker(gossip, self.queries, self.traffic, meter, self.front, node.on_usage)
         self.unknown_tracks = UnknownTracks(self.cache, self.queries)
+        self.bitrates = BitrateFinder(self.overload, self.census, self.cache, self.queries)
         self.health = HealthMonitor(
             gossip,
             meter,

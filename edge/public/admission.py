@@ -54,7 +54,7 @@ class Sessions:
             if start.is_shared and (is_new or not start.is_reloaded):
                 self._count_start(request, target, found.lease)
             if is_new and start.range_kbps and isinstance(found, Admission):
-                self._count_renditions(request, start.range_kbps, found.lease)
+                self._count_renditions(request, target, start.range_kbps, found.lease)
         if isinstance(found, Admission):
             if start.ladder:
                 found.listed_kbps = self.enforcer.listed_kbps(request)
@@ -224,7 +224,9 @@ class Sessions:
         if lease:
             lease.counters += (add,)
 
-    def _count_renditions(self, request: Request, range_kbps: tuple[int, int], lease: Lease | None) -> None:
-        start = self.overload.session_bitrates.add(request.address, range_kbps, time.monotonic())
+    def _count_renditions(
+        self, request: Request, target: str, range_kbps: tuple[int, int], lease: Lease | None
+    ) -> None:
+        start = self.overload.session_bitrates.add(request.address, range_kbps, time.monotonic(), target)
         if lease:
             lease.counters += (start.add_followers,)

@@ -121,7 +121,8 @@ def check_bitrate(peak: int, view: ClusterView) -> BitrateCheck:
     """
     loads = [node.load.value for node in view.nodes if node.load and node.takes_viewers]
     if not (loads and all(load.bandwidth_kbps for load in loads)):
-        return BitrateCheck(None, "set admission.kbps on all nodes to see at which bitrate the peak fits")
+        text = "this does not count bandwidth that is still unknown: `edge schedule status` says how nodes learn it"
+        return BitrateCheck(None, text)
     kbps = int(LINK_MEDIA * sum(load.bandwidth_kbps for load in loads) / max(1, peak))
     text = f"the peak fits into the bandwidth at a mean of {kbps:,} kbit/s"
     admitted = sum(load.viewers_max for load in loads)

@@ -12,8 +12,8 @@ everybody down, but each further viewer still brings bytes.
 
 A limit rises when the node sends more, and is forgotten when it sends much more. A node that keeps to its limit would
 never see that. So while the limit holds viewers back, the node makes a trial now and then: it lifts its bitrate cap,
-and takes a few more viewers, until more viewers slow down. A limit is also on trial when it has just been found, and when
-the node is full for the first time in a while. So a wrong or outdated one caps nobody.
+and takes a few more viewers, until more viewers slow down. A limit is also on trial when it has just been found, and
+when the node is full for the first time in a while. So a wrong or outdated one caps nobody.
 
 Nodes of one zone may be behind one link, and nodes of one zone address are behind one balancer. Each learns its own
 part. If half of them have found a limit, it is taken to be a common one.

@@ -187,7 +187,7 @@ def _thin_link(link: ThinLink) -> Shortage:
     if link.is_short:
         remedies.append("recordings and prefetching wait for the live edge")
     if link.withdrawn:
-        remedies.append(f"withdrawn, with all higher renditions: {_list_names(link.withdrawn)}")
+        remedies.append(f"withdrawn, with all higher renditions: {list_names(link.withdrawn)}")
     whom = _viewers_of(link.service, ())
     return Shortage(Cause.LINK, _TEXTS[Cause.ANY_LINK], None, link.service, whom, "; ".join(remedies))
 
@@ -201,10 +201,11 @@ def _load_of(nodes: list[NodeView]) -> float:
 
 def _viewers_of(service: str, streams: Sequence[str]) -> str:
     if streams:
-        return f"viewers of {_list_names(streams)}" + (f" in service {service}" if service else "")
+        return f"viewers of {list_names(streams)}" + (f" in service {service}" if service else "")
     return f"viewers of service {service}" if service else "viewers of the default service"
 
 
-def _list_names(names: Sequence[str]) -> str:
+def list_names(names: Sequence[str]) -> str:
+    """The first few, and how many more there are."""
     named = ", ".join(name[:_NAME_MAX] for name in names[:_NAMED_MAX])
     return named if len(names) <= _NAMED_MAX else f"{named} and {len(names) - _NAMED_MAX} more"

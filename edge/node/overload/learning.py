@@ -13,6 +13,7 @@ from edge.decide.orders.table import BANDWIDTHS
 from edge.decide.overload import learning
 from edge.decide.overload.judge import Strain
 from edge.decide.overload.learning import Bandwidth, LearnedLimit, Reading
+from edge.decide.overload.summary import format_mbps
 from edge.decide.overload.thresholds import PROCESSOR_WITH_STARTS
 from edge.gossip import GossipNode
 from edge.model import Durable, GossipEvent
@@ -102,8 +103,8 @@ def _describe(before: Bandwidth, after: Bandwidth) -> str:
     """What operators should know of a change; empty if nothing."""
     if after.kbps == before.kbps:
         begins_trial = after.is_trying and not before.is_trying
-        return f"tries whether its link carries more than {after.kbps / 1000:g} Mb/s" if begins_trial else ""
+        return f"tries whether its link carries more than {format_mbps(after.kbps)}" if begins_trial else ""
     if before.kbps and not 0 < after.kbps < before.kbps:
-        outcome = f"its limit is now {after.kbps / 1000:g} Mb/s" if after.kbps else "it knows no limit now"
-        return f"has sent more than {before.kbps / 1000:g} Mb/s, so {outcome}"
-    return f"has learned that its link carries {after.kbps / 1000:g} Mb/s: more viewers brought no more bytes"
+        outcome = f"its limit is now {format_mbps(after.kbps)}" if after.kbps else "it knows no limit now"
+        return f"has sent more than {format_mbps(before.kbps)}, so {outcome}"
+    return f"has learned that its link carries {format_mbps(after.kbps)}: more viewers brought no more bytes"

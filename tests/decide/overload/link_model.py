@@ -1,8 +1,8 @@
 """A node behind a link that queues, with live viewers, in virtual time.
 
 The node's parts are the real ones: the speed of sessions, the learning, and the bitrate cap. Players choose bitrates
-as those of the load test do. Downloads share the link equally, and its queue adds to their round trip. The node counts a
-segment when it is requested, because a proxy takes it at once.
+as those of the load test do. Downloads share the link equally, and its queue adds to their round trip. The node counts
+a segment when it is requested, because a proxy takes it at once.
 """
 
 import math

@@ -1,0 +1,100 @@
+"""Asks other nodes for the bitrates of streams whose sessions have begun there.
+
+Bitrates stand in a multivariant playlist or an MPD. A viewer who is routed or steered to this node has got that from
+another one. Without them, this node could neither tell how many viewers fit, nor pace their segments.
+"""
+
+import asyncio
+import math
+import random
+import time
+from dataclasses import dataclass
+from typing import Annotated
+from urllib.parse import quote, unquote
+
+from msgspec import Meta, Struct
+
+from edge.cache.base import NodeCache
+from edge.http.keys import path_of
+from edge.node.member_queries import MemberQueries, is_serving
+from edge.node.viewers.census import CensusTaker
+from edge.public.overload.ladders import Ladder
+from edge.public.overload.protection import Overload
+from edge.state.bounded import BoundedDict
+
+_QUESTION = "bitrates"
+_EVERY_S = 0.5
+_ANSWER_S = 1.5
+_ASKED_MAX = 8  # nodes
+_KNOWN_S = 60.0  # after which the encoder may have other bitrates
+_RETRY_S = 10.0  # some streams have only one rendition, so nobody ever knows theirs
+_STREAMS_MAX = 1024
+_LADDERS_MAX = 4  # of one stream, as for phones and television sets
+
+
+class _Answer(Struct):
+    range_kbps: tuple[Annotated[int, Meta(ge=0)], Annotated[int, Meta(ge=0)]]  # 0: unknown
+    ladders: Annotated[dict[str, Ladder], Meta(max_length=_LADDERS_MAX)]  # by target
+
+
+@dataclass(eq=False, repr=False)
+class BitrateFinder:
+    """Asks for the bitrates of the streams that this node's viewers watch, and answers the questions of others."""
+
+    overload: Overload  # keeps them
+    census: CensusTaker  # knows what viewers watch
+    cache: NodeCache  # knows the stream of a playlist
+    queries: MemberQueries
+
+    def __post_init__(self) -> None:
+        self._due_at = BoundedDict[str, float](_STREAMS_MAX)  # stream → when to ask again
+        self.queries.handlers[_QUESTION] = self._answer
+
+    async def run(self) -> None:
+        """Ask about one stream at a time, that with most viewers first; until cancelled."""
+        while True:
+            await asyncio.sleep(_EVERY_S)
+            now = time.monotonic()
+            begun_here = {
+                self._stream_of(target) for target in self.overload.session_bitrates.targets(now - _KNOWN_S)
+            }
+            unknown = [
+                (viewers, stream)
+                for stream, viewers in self.census.own.watching.items()
+                if stream.startswith("/")
+                and stream not in begun_here
+                and now >= self._due_at.get(stream, -math.inf)
+            ]
+            if unknown:
+                await self._ask(*max(unknown))
+
+    async def _ask(self, viewers: float, stream: str) -> None:
+        others = [node for node in self.queries.others() if is_serving(node)]
+        asked = random.sample(others, min(len(others), _ASKED_MAX))
+        answers = await self.queries.ask(asked, _QUESTION, quote(stream), _Answer, _ANSWER_S)
+        known = [answer for answer in answers.values() if all(answer.range_kbps)]
+        now = time.monotonic()
+        self._due_at.put(stream, now + (_KNOWN_S if known else _RETRY_S))
+        if not known:
+            return
+        answer = min(
+            known, key=lambda answer: answer.range_kbps
+        )  # with the lowest rendition, nobody is refused early
+        self.overload.session_bitrates.add_told(stream, answer.range_kbps, math.ceil(viewers), now)
+        for target, ladder in answer.ladders.items():
+            self.overload.ladders.learn(target, ladder)
+
+    async def _answer(self, argument: str) -> _Answer:
+        def is_asked_for(target: str) -> bool:
+            return bool(target) and self._stream_of(target) == unquote(argument)
+
+        lowest_kbps, highest_kbps = self.overload.session_bitrates.mean_kbps(is_asked_for)
+        playlists = self.overload.ladders.playlists
+        # The shortest targets have no query of a single viewer.
+        targets = sorted(filter(is_asked_for, playlists), key=len)[:_LADDERS_MAX]
+        return _Answer(
+            (round(lowest_kbps), round(highest_kbps)), {target: playlists[target] for target in targets}
+        )
+
+    def _stream_of(self, target: str) -> str:
+        return self.cache.streams.name_of(path_of(target))
