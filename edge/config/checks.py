@@ -198,7 +198,7 @@ def _check_signing(config: Config) -> None:
 
 def _check_quality(config: Config) -> None:
     quality = config.quality
-    if list(quality.ladder_kbps) != sorted(set(quality.ladder_kbps)):
+    if quality.ladder_kbps and list(quality.ladder_kbps) != sorted(set(quality.ladder_kbps)):
         hint = "list each bitrate once, the lowest first"
         raise ConfigError("quality.ladder_kbps", "is not in order", hint)
     if quality.stalls_low >= quality.stalls_high:

@@ -26,15 +26,19 @@ class QualityConfig:
             "zone is bad (true or false). Set it alike on all nodes."
         ),
     ] = True
-    ladder_kbps: Annotated[
-        tuple[Annotated[int, Meta(ge=1, le=1_000_000)], ...],
-        setting(
-            "Bitrates to choose caps from, kbit/s, comma-separated, lowest first. Use the peak bitrates of "
-            "your renditions.",
-            min_length=2,
-            max_length=16,
-        ),
-    ] = (300, 700, 1500, 3000, 6000, 16000)
+    ladder_kbps: (
+        Annotated[
+            tuple[Annotated[int, Meta(ge=1, le=1_000_000)], ...],
+            setting(
+                "Bitrates to choose caps from, kbit/s, comma-separated, lowest first. Not set: the bitrates of "
+                "the streams that the node serves.",
+                min_length=2,
+                max_length=16,
+                examples=["300,700,1500,3000"],
+            ),
+        ]
+        | None
+    ) = None
     stalls_high: Annotated[
         float,
         setting(

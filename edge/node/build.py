@@ -164,7 +164,7 @@ class Serving:
             node=gossip,
             locator=locator,
             own_place=(config.node.zone, config.node.isp),
-            caps=self.overload.caps,
+            overload=self.overload,
             on_event=node.on_event,
             reroutes=self.reroutes,
             share=lambda: self.traffic.viewers.share,

@@ -57,6 +57,7 @@ async def test_cmcd_data_of_hits_is_evaluated(site, running):
     await site.stop_nginx()  # it logs X-Forwarded-For only if there are trusted proxies
     await site.start_nginx()
     node = await site.start_node(running)
+    await site.get(MAIN)
     for number in range(3):
         cmcd = f"br%3D2400%2Cbs%2Cmtp%3D2100%2Cot%3Dv%2Csid%3D%22q{number}%22"
         assert (await site.get(f"{SEGMENT}?CMCD={cmcd}", X_Forwarded_For=f"192.0.2.{number}")).status == 200
@@ -71,5 +72,5 @@ async def test_cmcd_data_of_hits_is_evaluated(site, running):
     caps, place = node.serving.quality.agreement, ("mumbai", "jio")
     await until(lambda: place in caps.stats and caps.stats[place].sessions == 6)
     assert (caps.stats[place].kbps, caps.stats[place].stalls) == (2400, 1.0)
-    await until(lambda: node.serving.overload.caps.kbps_at(place) == 1500)
+    await until(lambda: node.serving.overload.caps.kbps_at(place) == 300)
     assert b"v720/" not in (await site.get(MAIN)).body

@@ -9,6 +9,7 @@ CHANGES = {
     "setting.steering.enabled": "`steering.enabled`",
     "setting.steering.ttl_s": "`steering.ttl_s`",
     "setting.prewarm.rate_min": "`prewarm.rate_min`",
+    "setting.quality.ladder_kbps": "`quality.ladder_kbps`",
     "setting.node.tags": "`node.tags`",
     "value.config.node.tags": "`node.tags`",
     "printed edge cdns add 2": "--checks-access",

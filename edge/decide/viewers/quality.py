@@ -23,6 +23,7 @@ HEADROOM = 0.8  # the peak bitrate of a rendition may be at most this share of t
 AMPLE = 3.0  # throughput over the bitrate, at or above which stalls have another cause, such as a lost node
 STALLED_SHARE_MIN = 0.25  # of all viewers of a place; fewer may have bad links of their own
 NO_CAP = 0
+_STEP_MIN = 1.25  # between two caps; bitrates that are closer count as one
 _UNLIMITED = float("inf")  # `NO_CAP` for sorting, where it must come after every cap
 
 
@@ -30,7 +31,9 @@ _UNLIMITED = float("inf")  # `NO_CAP` for sorting, where it must come after ever
 class CapPolicy:
     """When to change a cap, and the bitrates to choose from."""
 
-    ladder_kbps: tuple[int, ...]  # peak bitrates of the renditions, lowest first
+    ladder_kbps: tuple[
+        int, ...
+    ]  # peak bitrates of the renditions, lowest first; fewer than two: no cap begins
     stalls_high: float  # lower the cap at or above this share of stalled requests
     stalls_low: float  # raise the cap while the share is below this
     hold_s: float  # and has been for this long
@@ -63,6 +66,15 @@ class AgreedCap(NamedTuple):
     nodes: int  # nodes that have players there
 
 
+def merge_ladders(bitrates_kbps: Iterable[int]) -> tuple[int, ...]:
+    """One ladder for the renditions of all streams. Of similar bitrates it has the highest, which allows them all."""
+    ladder: list[int] = []
+    for kbps in sorted(set(bitrates_kbps) - {0}, reverse=True):
+        if not ladder or kbps * _STEP_MIN <= ladder[-1]:
+            ladder.append(kbps)
+    return tuple(reversed(ladder))
+
+
 def place_stats(view: ClusterView, now: float) -> dict[ZoneIsp, PlaceStats]:
     """Statistics of all live nodes by place, sorted by place."""
     reports: dict[ZoneIsp, list[PlaceQuality]] = {}
@@ -88,7 +100,12 @@ def propose(previous: CapProposal, stats: PlaceStats | None, policy: CapPolicy, 
     unchanged = previous._replace(good_since=None)
     has_ample_throughput = 0 < AMPLE * stats.kbps <= stats.reach_kbps  # then a cap would not help
     is_settling = previous.cap_kbps != NO_CAP and now - previous.changed_at < SETTLE_S
-    if stats.stalls < policy.stalls_high or has_ample_throughput or is_settling:
+    if (
+        stats.stalls < policy.stalls_high
+        or has_ample_throughput
+        or is_settling
+        or len(policy.ladder_kbps) < 2
+    ):
         return unchanged
     cap_kbps = _lower_cap(previous.cap_kbps, stats, policy.ladder_kbps)
     if cap_kbps == previous.cap_kbps:
@@ -122,7 +139,7 @@ class CapAgreement:
     """The proposals of one node, and the caps in effect."""
 
     def __init__(self, policy: CapPolicy) -> None:
-        self._policy = policy
+        self.policy = policy  # its ladder changes with the streams
         self.stats: dict[ZoneIsp, PlaceStats] = {}  # of the whole cluster, as of the last `propose`
         self.proposals: dict[ZoneIsp, CapProposal] = {}  # of this node
         self.agreed: dict[ZoneIsp, AgreedCap] = {}  # the caps in effect, as of the last `apply_agreed`
@@ -140,7 +157,7 @@ class CapAgreement:
                 proposal = CapProposal(reason="viewers are rerouted instead")
             else:
                 before = previous.get(place, CapProposal())
-                proposal = propose(before, self.stats.get(place), self._policy, now)
+                proposal = propose(before, self.stats.get(place), self.policy, now)
             self.proposals[place] = proposal
         return tuple(
             replace(report, cap_kbps=self.proposals[report.zone, report.isp].cap_kbps) for report in own

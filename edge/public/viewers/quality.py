@@ -7,6 +7,7 @@ Each node proposes a bitrate cap for each place, and the median of the proposals
 """
 
 import asyncio
+import dataclasses
 import math
 import time
 from collections.abc import Callable
@@ -16,13 +17,13 @@ from typing import Any
 from msgspec.structs import replace
 
 from edge.config import QualityConfig
-from edge.decide.overload.caps import Caps
 from edge.decide.routing.reroutes import Reroutes, moved_places
-from edge.decide.viewers.quality import CapAgreement, CapPolicy, PlaceStats
+from edge.decide.viewers.quality import CapAgreement, CapPolicy, PlaceStats, merge_ladders
 from edge.gossip import GossipNode
 from edge.http.cmcd import FIELDS, Cmcd, parse
 from edge.http.request import Request
 from edge.model import GossipEvent
+from edge.public.overload.protection import Overload
 from edge.public.viewers.geo import Locator
 from edge.state.networks import client_network
 from edge.state.places import Place, ZoneIsp
@@ -69,14 +70,14 @@ class QualityMonitor:
     node: GossipNode
     locator: Locator
     own_place: ZoneIsp
-    caps: Caps  # gets those that the nodes agree on
+    overload: Overload  # knows the bitrates of streams, and gets the caps that the nodes agree on
     on_event: Callable[[GossipEvent], None]  # called for each change of a cap
     reroutes: Reroutes
     share: Callable[[], float] = lambda: 1.0  # see `Viewers.share`
 
     def __post_init__(self) -> None:
         policy = CapPolicy(
-            ladder_kbps=self.config.ladder_kbps,
+            ladder_kbps=self.config.ladder_kbps or (),
             stalls_high=self.config.stalls_high,
             stalls_low=self.config.stalls_low,
             hold_s=self.config.hold_s,
@@ -119,6 +120,8 @@ class QualityMonitor:
         agreement = self.agreement
         elsewhere = round(1000 * (1 - self.share()))  # per mille of the sessions, which count at other nodes
         measured = tuple(replace(place, elsewhere=elsewhere) for place in self.meter.summary(now))
+        if measured and not self.config.ladder_kbps:
+            agreement.policy = dataclasses.replace(agreement.policy, ladder_kbps=self._streams_kbps())
         with_proposals = agreement.propose(measured, self.node.view(), now, moved_places(self.reroutes))
         self.node.set_quality(with_proposals, now)
         for (zone, isp), kbps, reason in agreement.apply_agreed(self.node.view(), now):
@@ -127,7 +130,7 @@ class QualityMonitor:
             change = "bitrate cap removed" if kbps is None else f"bitrate capped at {kbps} kbit/s"
             text = f"{where}: {change}: {reason}"
             self.on_event(GossipEvent("quality", self.node.member.name, text, now))
-        self.caps.set_for_places({place: cap.kbps for place, cap in agreement.agreed.items()})
+        self.overload.caps.set_for_places({place: cap.kbps for place, cap in agreement.agreed.items()})
 
     def status(self) -> dict[str, Any]:
         """Quality and caps of all places."""
@@ -151,6 +154,19 @@ class QualityMonitor:
             "proposed_kbps": proposal.cap_kbps if proposal and proposal.cap_kbps else None,
             "reason": proposal.reason if proposal else "",
         }
+
+    def _streams_kbps(self) -> tuple[int, ...]:
+        """The ladder of the streams that this node serves.
+
+        Of an MPD only the lowest and the highest bitrate are known, so the steps between them are halves.
+        """
+        ladders = self.overload.ladders.playlists.values()
+        rates = {variant.kbps for ladder in ladders for variant in ladder.variants if variant.family.video}
+        lowest, highest = self.overload.session_bitrates.mean_kbps()
+        if len(rates) < 2 and lowest:
+            halves = range(math.ceil(math.log2(highest / lowest)))
+            rates = {round(lowest), *(round(highest / 2**step) for step in halves)}
+        return merge_ladders(rates)
 
     def _is_sampled(self) -> bool:
         return self.config.enabled and self._sampler.selects_next(time.monotonic())

@@ -14,6 +14,7 @@ from edge.decide.viewers.quality import (
     CapProposal,
     PlaceStats,
     agreed_caps,
+    merge_ladders,
     place_stats,
     propose,
 )
@@ -123,6 +124,10 @@ def test_moderate_stalls_restart_the_hold():
 def test_cap_is_what_more_than_half_of_the_nodes_propose(proposals, cap):
     reports = [(place(cap_kbps=cap_kbps),) for cap_kbps in proposals]
     assert agreed_caps(cluster(*reports), 1.0) == {("mumbai", ""): cap}
+
+
+def test_similar_bitrates_of_several_streams_are_one_step():
+    assert merge_ladders([400, 1500, 3000, 420, 1400, 6000, 3000, 0]) == (420, 1500, 3000, 6000)
 
 
 def test_a_place_whose_viewers_are_rerouted_gets_no_cap():

@@ -25,6 +25,9 @@ PLACE = {
     "quality__hold_s": "1",
     "routing__trusted_proxies": "127.0.0.1",
 }
+SET_LADDER = PLACE | {"quality__ladder_kbps": "300,700,1500,3000"}
+MPD = b"""<MPD type="dynamic" minimumUpdatePeriod="PT2S"><Period start="PT0S"><AdaptationSet contentType="video">
+<Representation bandwidth="200000"/><Representation bandwidth="2400000"/></AdaptationSet></Period></MPD>"""
 
 
 @pytest.fixture
@@ -53,7 +56,10 @@ async def test_rebuffering_at_one_node_caps_the_bitrate_in_the_zone(running, htt
         return payload
 
     monkeypatch.setattr(Decryptor, "decrypt", record)
-    mumbai, second = await running.start("mumbai-1", **PLACE), await running.start("mumbai-2", **PLACE)
+    mumbai, second = (
+        await running.start("mumbai-1", **SET_LADDER),
+        await running.start("mumbai-2", **SET_LADDER),
+    )
     pune = await running.start("pune", node__zone="pune")
     await until(lambda: len(pune.gossip.view().alive) == 3)
     assert (await fetch(http, second.member.public + MAIN)).body == MULTIVARIANT
@@ -76,9 +82,22 @@ async def test_rebuffering_at_one_node_caps_the_bitrate_in_the_zone(running, htt
     assert b"secret" not in encode(told)
 
 
+@pytest.mark.parametrize(("path", "cap_kbps"), [(MAIN, 1100), ("/live/main.mpd", 1200), (LOW, None)])
+async def test_by_default_a_cap_is_a_bitrate_of_the_streams(running, origin, http, path, cap_kbps):
+    origin.serve(
+        MAIN, MULTIVARIANT + b"#EXT-X-STREAM-INF:BANDWIDTH=1100000,RESOLUTION=854x480\nv480.m3u8\n", HLS
+    )
+    origin.serve("/live/main.mpd", MPD, {"Cache-Control": "no-cache"})
+    mumbai = await running.start("mumbai", **PLACE)
+    await fetch(http, mumbai.member.public + path)
+    await watch(http, mumbai, said="%2Cbs")
+    await asyncio.sleep(5)
+    assert mumbai.serving.overload.caps.kbps_at(("mumbai", "jio")) == cap_kbps
+
+
 @pytest.mark.parametrize("address", ["192.0.2.1", "2001:db8::{}", "no:address"])
 async def test_one_client_caps_nobody_even_if_no_other_player_reports(running, http, address):
-    mumbai = await running.start("mumbai", **PLACE)
+    mumbai = await running.start("mumbai", **SET_LADDER)
     await watch(http, mumbai, said="%2Cbs", address=address)
     await asyncio.sleep(10)
     assert mumbai.serving.quality.agreement.stats["mumbai", ""].sessions == 6
@@ -88,7 +107,7 @@ async def test_one_client_caps_nobody_even_if_no_other_player_reports(running, h
 
 @pytest.mark.parametrize(("stalling", "reporting"), [(3, 6), (3, 60), (12, 12)])
 async def test_few_stalling_players_cap_nobody(running, http, stalling, reporting):
-    mumbai = await running.start("mumbai", **PLACE)
+    mumbai = await running.start("mumbai", **SET_LADDER)
     for _ in range(10):
         for number in range(60):
             said = f'br=2400,{"bs," * (number < stalling)}mtp=2100,ot=v,sid="{number}"'
@@ -105,7 +124,7 @@ async def test_few_stalling_players_cap_nobody(running, http, stalling, reportin
 
 
 async def test_quality_command_and_metrics(running, http):
-    mumbai = await running.start("mumbai", **PLACE)
+    mumbai = await running.start("mumbai", **SET_LADDER)
     await watch(http, mumbai, said="%2Cbs")
     await until(lambda: mumbai.serving.overload.caps.kbps_at(("mumbai", "jio")) == 1500)
     command = ["quality", "--admin", mumbai.member.admin]
