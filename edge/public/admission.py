@@ -27,6 +27,8 @@ from edge.public.routing.shards import is_reload
 from edge.public.routing.steering import SteeringApi
 from edge.state.places import UNKNOWN_PLACE
 
+_FIRST_FOLLOWERS_MAX = 10
+
 
 @dataclass(slots=True)
 class Sessions:
@@ -220,9 +222,11 @@ class Sessions:
         def add(sessions: int) -> None:
             self.overload.traffic.record_starts(target, time.monotonic(), sessions, client)
 
-        add(1)
+        lacks_clients = self.overload.traffic.record_starts(target, time.monotonic(), 1, client)
         if lease:
             lease.counters += (add,)
+            if lacks_clients:  # followers have no names here, so further leaders must show that they differ
+                lease.viewers_max = min(lease.viewers_max, _FIRST_FOLLOWERS_MAX)
 
     def _count_renditions(
         self, request: Request, target: str, range_kbps: tuple[int, int], lease: Lease | None

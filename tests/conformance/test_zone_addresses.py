@@ -430,7 +430,7 @@ async def test_a_signed_stream_is_ready_in_another_zone_and_still_needs_a_token(
     pune, delhi = await start("pune", **settings), await start("delhi", **settings)
     url = f"{pune.url}{MAIN}?{TOKEN_FIELD}={signer.token()}"
     await asyncio.gather(*(get(url, str(number)) for number in range(30)))
-    await until(lambda: delhi.nodes[0].node.prewarm.unused_bytes)
+    await until(lambda: all(zone.nodes[0].node.prewarm.unused_bytes for zone in (pune, delhi)))
     assert (await get(delhi.url + SEGMENT)).status == 403
     answer = await get(f"{delhi.url}{SEGMENT}?{TOKEN_FIELD}={signer.token()}")
     assert (answer.status, origin.counts[SEGMENT], origin.counts[HIGH]) == (200, 2, 0)

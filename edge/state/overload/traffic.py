@@ -80,6 +80,10 @@ class HotSegments:
         rounded = sorted((round(rate, 1), path) for rate, path in highest)
         return tuple(HotSegment(path, -rate) for rate, path in rounded if -rate >= MIN_RATE)
 
+    def lacks_clients(self, path: str) -> bool:
+        """Whether too few clients have requested a path for it to be reported."""
+        return path in self._few_clients
+
     def __contains__(self, path: str) -> bool:
         return path in self._sums
 
@@ -183,10 +187,11 @@ class Traffic:
         for segment, count in batch.segments.items():
             self._add_segment(segment, now, count, batch.clients.get(segment, ()))
 
-    def record_starts(self, stream: str, now: float, count: int, client: str) -> None:
-        """Count new sessions, by the target of their multivariant playlist or MPD."""
+    def record_starts(self, stream: str, now: float, count: int, client: str) -> bool:
+        """Count new sessions, by the target of their playlist or MPD; return whether it has too few clients."""
         if len(stream.encode()) <= PATH_MAX_BYTES:
             self._starts.add(stream, now / _START_UNIT_S, count, (client,))
+        return self._starts.lacks_clients(stream)
 
     def set_viewers(self, process: int, count: int, arrived: Iterable[str] = ()) -> None:
         """Set how many viewers another process counts. Those who have `arrived` there count here no longer."""
