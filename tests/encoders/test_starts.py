@@ -146,7 +146,11 @@ async def test_of_popular_segments_only_rewinds_of_the_lowest_rendition_are_fetc
     paths = [f"/{stream}/{name}.m4s" for name in (f"low/{end - 15}", f"high/{end - 15}", f"high/{end - 1}")]
     for _ in range(6):
         await asyncio.gather(
-            *(fetch(http, busy.member.public + path) for path in paths * 10), asyncio.sleep(1)
+            *(
+                fetch(http, busy.member.public + path, headers={"User-Agent": str(number)})
+                for number, path in enumerate(paths * 10)
+            ),
+            asyncio.sleep(1),
         )
     assert [cold.backend.holds(path) for path in paths] == [True, False, False]
     assert {hot.path for hot in busy.traffic.demand(time.monotonic()).rewinds} == set(paths[:2])

@@ -9,7 +9,6 @@ from dataclasses import dataclass
 
 from edge.decide.origins.popularity import Trend
 from edge.decide.overload.policy import DegradationPolicy
-from edge.state.overload.traffic import CLIENTS_MIN
 from edge.state.token_bucket import TokenBucket
 from edge.state.view import ClusterView
 
@@ -24,7 +23,6 @@ _BURST_S = 2.0
 _RATE_PER_VIEWER = 1 / 500
 _RATE_MIN = 0.2
 _RATE_MAX = 5.0
-_SHARED_RATE = 0.8  # of a segment; it takes three requests at once, so one that is repeated does not reach it
 
 
 class ByteBudget:
@@ -104,14 +102,7 @@ def may_prefetch(view: ClusterView, policy: DegradationPolicy) -> bool:
 def select_rewinds(rewinds: Iterable[Trend], view: ClusterView, rate_min: float | None) -> list[str]:
     """The paths that are worth fetching at a node. Those that its own viewers request are being fetched already."""
     score_min = _score_min(view, rate_min)
-    shared = (trend for trend in rewinds if rate_min or trend.score >= _RATE_MAX or _is_shared(trend, view))
-    return [trend.path for trend in shared if trend.score >= score_min and view.self_name not in trend.nodes]
-
-
-def _is_shared(trend: Trend, view: ClusterView) -> bool:
-    """Whether the requests for a segment may be those of several viewers."""
-    viewers = sum(node.viewers for node in filter(None, map(view.node, trend.nodes)))
-    return viewers >= CLIENTS_MIN and trend.rate >= _SHARED_RATE
+    return [trend.path for trend in rewinds if trend.score >= score_min and view.self_name not in trend.nodes]
 
 
 def _score_min(view: ClusterView, rate_min: float | None) -> float:

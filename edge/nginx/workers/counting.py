@@ -102,7 +102,7 @@ class ReportedTraffic:
             folders[path_of(target).rpartition("/")[0] + "/"] += count
         report.watched = _highest(folders, FOLDERS_MAX)
         batch.segments = _highest(batch.segments, SEGMENTS_MAX)
-        batch.clients = {target: batch.clients[target] for target in batch.segments if "?" in target}
+        batch.clients = {target: batch.clients[target] for target in batch.segments}
         report.batch = batch
 
 

@@ -101,5 +101,5 @@ class Finished(Struct, gc=False):
 
     @property
     def client(self) -> str:
-        """Address and User-Agent, if the target has a query. A query that few clients use may be a token."""
-        return client_name(self.address, self.user_agent) if "?" in self.target else ""
+        """Address and User-Agent, for a segment. What few clients request may be personal, and is not prefetched."""
+        return client_name(self.address, self.user_agent) if self.kind is Kind.SEGMENT else ""

@@ -133,7 +133,7 @@ class Traffic:
         self._requests = DecayingSum()
         self._bits = DecayingSum()
         self._segments = HotSegments()
-        self._rewinds = HotSegments()  # earlier segments of live streams, which viewers have rewound to
+        self._rewinds = HotSegments(needs_clients=True)  # earlier segments, which viewers have rewound to
         self._starts = HotSegments(needs_clients=True)  # new sessions, by multivariant playlist or MPD
         self._is_rewind = is_rewind
         self._known_rewinds = BoundedDict[str, bool](SEGMENTS_MAX)  # results of `is_rewind` since `demand`
@@ -163,7 +163,7 @@ class Traffic:
             size_bytes: of the response, without what `add_bytes` counts.
             now: the time.
             address: of the viewer, if it is known.
-            client: its address and User-Agent; needed if the segment has a query.
+            client: its address and User-Agent; needed for a segment.
             is_guest: whether the viewer gets its media from another node.
             sent: the object.
             is_copy: whether all of it was sent. Such copies show how many players share the viewer's name.

@@ -15,7 +15,6 @@ from edge.decide.origins.prewarm import (
 )
 from edge.decide.overload.policy import policy_for_level
 from edge.model import Status
-from edge.state.overload.traffic import HotSegments
 
 
 def trend(path, score, *nodes):
@@ -45,18 +44,6 @@ def test_by_default_what_counts_as_popular_follows_the_audience(viewers, score, 
     rewind = Trend("/7.m4s", 4 * score, score, (("west", 4 * score),), ("b",))
     assert bool(select_rewinds([rewind], cluster, None)) == is_fetched
     assert bool(ReadyStreams(None).update([trend("/main", score / 50, "b")], cluster, 0)) == is_fetched
-
-
-def test_a_viewer_who_rewinds_and_repeats_the_request_causes_no_prefetch():
-    requests = HotSegments()
-    requests.add("/7.m4s", 0.0, count=2)
-    rate = requests.top(0.0)[0].rate
-    assert (
-        select_rewinds(
-            [Trend("/7.m4s", rate, rate, (("west", rate),), ("b",))], view(node("a"), node("b", 30)), None
-        )
-        == []
-    )
 
 
 @pytest.mark.parametrize("level", range(5))

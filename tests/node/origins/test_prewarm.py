@@ -44,10 +44,11 @@ async def pair(running, **settings):
     return await running.start_nodes("pune", "delhi", node__region="india", **settings)
 
 
-async def watch(http, node, path=HOT, times=60):
+async def watch(http, node, path=HOT, times=60, clients=3):
     """Send requests to a node; 60 are an average of 20 per second over the last three seconds."""
-    for _ in range(times):
-        assert (await fetch(http, node.member.public + path)).status == 200
+    for number in range(times):
+        headers = {"User-Agent": f"player {number % clients}"}
+        assert (await fetch(http, node.member.public + path, headers=headers)).status == 200
 
 
 async def set_level(node, level, nodes=2):
@@ -84,10 +85,12 @@ async def test_popular_segment_is_fetched_before_the_first_request(running, orig
     assert delhi.prewarm.unused_bytes == 0
 
 
-@pytest.mark.parametrize(("enabled", "requests"), [("true", 6), ("false", 60)])
-async def test_unpopular_segment_is_not_fetched(running, origin, http, enabled, requests):
+@pytest.mark.parametrize(
+    ("enabled", "requests", "clients"), [("true", 6, 1), ("true", 60, 2), ("false", 60, 3)]
+)
+async def test_unpopular_segment_is_not_fetched(running, origin, http, enabled, requests, clients):
     pune, delhi = await pair(running, prewarm__enabled=enabled)
-    await watch(http, pune, times=requests)
+    await watch(http, pune, times=requests, clients=clients)
     await until(lambda: delhi.prewarm.status()["trending"])
     await asyncio.sleep(0.3)
     assert not delhi.backend.holds(HOT)
