@@ -71,6 +71,7 @@ class Bandwidth(NamedTuple):
     interface_kbps: int = 0  # the speed of its network interfaces
     learned_kbps: int = 0
     found_kbps: int = 0  # `learned_kbps` before it has risen
+    found_at: float = -math.inf  # by this process
     tried_at: float = -math.inf  # when the last trial began
     is_trying: bool = False
 
@@ -95,9 +96,11 @@ def learn(known: Bandwidth, readings: Sequence[Reading], now: float) -> Bandwidt
     carried_kbps = sum(reading.kbps - reading.spare_kbps for reading in recent) / _CARRIED_S / LINK_PAYLOAD
     if known.kbps and carried_kbps > _RISE * known.kbps:
         return _exceeded(known, carried_kbps)._replace(tried_at=now, is_trying=True)
-    full_kbps = round_to_two_digits(_rate_of_full_link(readings) / LINK_PAYLOAD)
+    # Each reading is evidence for one limit only. After that, viewers move, and the rate falls for this reason.
+    since_found = readings[-1 - int(min(now - known.found_at, len(readings))) :]
+    full_kbps = round_to_two_digits(_rate_of_full_link(since_found) / LINK_PAYLOAD)
     if 0 < full_kbps < _FALL * (known.kbps or math.inf):
-        return known.with_learned(full_kbps)._replace(tried_at=now, is_trying=True)
+        return known.with_learned(full_kbps)._replace(found_at=now, tried_at=now, is_trying=True)
     tried_s = now - known.tried_at
     if known.is_trying:
         is_over = tried_s >= _TRIAL_MAX_S or _has_risen(
@@ -130,6 +133,7 @@ def _rate_of_full_link(readings: Sequence[Reading]) -> float:
         rates = [fmean(reading.kbps for reading in period) for period in periods]
         # Viewers take some seconds to reach their bitrates, so those count who were there when a period began.
         first, middle, last = (max(1, period[0].viewers) for period in periods)
+        last = min(last, max(1, span[-1].viewers))  # the crowd may have left again
         tolerance = _EQUAL + _CHANCE / math.sqrt(last * period_s)
         # Buffers take more than the link while it becomes full, so the rate may fall more than it may rise.
         has_same_rate = (

@@ -8,6 +8,7 @@ import asyncio
 import math
 import random
 import time
+from collections import Counter
 from dataclasses import dataclass
 from typing import Annotated
 from urllib.parse import quote, unquote
@@ -21,6 +22,8 @@ from edge.node.viewers.census import CensusTaker
 from edge.public.overload.ladders import Ladder
 from edge.public.overload.protection import Overload
 from edge.state.bounded import BoundedDict
+from edge.state.overload.traffic import CLIENTS_MIN
+from edge.state.viewers.usage import OTHER
 
 _QUESTION = "bitrates"
 _EVERY_S = 0.5
@@ -55,14 +58,13 @@ class BitrateFinder:
         while True:
             await asyncio.sleep(_EVERY_S)
             now = time.monotonic()
-            begun_here = {
-                self._stream_of(target) for target in self.overload.session_bitrates.targets(now - _KNOWN_S)
-            }
+            # One client may have got a playlist with other bitrates than all others, by a query.
+            clients = Counter(map(self._stream_of, self.overload.session_bitrates.targets(now - _KNOWN_S)))
             unknown = [
                 (viewers, stream)
                 for stream, viewers in self.census.own.watching.items()
-                if stream.startswith("/")
-                and stream not in begun_here
+                if stream != OTHER
+                and clients[stream] < min(CLIENTS_MIN, viewers)
                 and now >= self._due_at.get(stream, -math.inf)
             ]
             if unknown:
@@ -77,9 +79,7 @@ class BitrateFinder:
         self._due_at.put(stream, now + (_KNOWN_S if known else _RETRY_S))
         if not known:
             return
-        answer = min(
-            known, key=lambda answer: answer.range_kbps
-        )  # with the lowest rendition, nobody is refused early
+        answer = sorted(known, key=lambda answer: answer.range_kbps)[(len(known) - 1) // 2]  # the median
         self.overload.session_bitrates.add_told(stream, answer.range_kbps, math.ceil(viewers), now)
         for target, ladder in answer.ladders.items():
             self.overload.ladders.learn(target, ladder)

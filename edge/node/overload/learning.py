@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from edge.cache.base import NodeCache
 from edge.decide.orders.table import BANDWIDTHS
 from edge.decide.overload import learning
+from edge.decide.overload.caps import CapReason
 from edge.decide.overload.judge import Strain
 from edge.decide.overload.learning import Bandwidth, LearnedLimit, Reading
 from edge.decide.overload.summary import format_mbps
@@ -82,7 +83,9 @@ class BandwidthLearner:
         )
         remedies = self.cache.remedies
         has_slow_origin = any(link.is_congested(now) for link in remedies.links.states.values())
-        is_capped = self.overload.caps.zone_kbps is not None
+        # A cap because players stall may be due to the full link. Unlike the others, it does not hold the rate.
+        caps = self.overload.caps
+        is_capped = any(cap.reason != CapReason.QUALITY for cap in caps.at((caps.zone, "")))
         waiting, slowed = learning.slowed_shares(self.health.slowdowns, self.gossip.member.isp)
         return Reading(
             kbps=sent_kbit / elapsed_s,

@@ -42,7 +42,7 @@ class SessionBitrates:
         self.add(stream, range_kbps, now).sessions = sessions
 
     def targets(self, since: float) -> list[str]:
-        """With which sessions have begun at this node since a time."""
+        """The target of each client that has begun a session at this node since a time."""
         return [start.target for start in self._starts.values() if start.target and start.at >= since]
 
     def mean_kbps(self, counts: Callable[[str], bool] = lambda _: True) -> tuple[float, float]:
