@@ -21,6 +21,7 @@ part. If half of them have found a limit, it is taken to be a common one.
 
 import math
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import batched
 from statistics import fmean, median_low
 from typing import NamedTuple
 
@@ -43,8 +44,10 @@ _GROWTH = 3  # the viewers must have grown by so many times that difference
 # Packet loss makes viewers step down too, and may begin with a rush. So steps count only from such periods on.
 _STEPS_PERIOD_S = 12
 _SLOWED = 0.25  # by which the share of the viewers who slow down must have risen
+_MOST_WAIT = 0.5  # this share needs no rise: the link may have been full before the first period
 _EXPLAINED_MAX = 0.25  # share of the seconds in which something else may have held viewers back
-_CARRIED_S = 24  # buffers on the way take more than the link for some seconds
+_START_S = 3  # until a new viewer has reached their bitrate
+_CARRIED_S = 12  # a multiple of the usual durations of segments
 # Factors of a limit. Smaller changes are chance, and the figure should not jump.
 _RISE = 1.05
 _FALL = 0.85
@@ -92,8 +95,7 @@ class Bandwidth(NamedTuple):
 
 def learn(known: Bandwidth, readings: Sequence[Reading], now: float) -> Bandwidth:
     """What a node knows after a further second. `readings` has one for each second, the latest last."""
-    recent = readings[-_CARRIED_S:]
-    carried_kbps = sum(reading.kbps - reading.spare_kbps for reading in recent) / _CARRIED_S / LINK_PAYLOAD
+    carried_kbps = _carried_kbps(readings)
     if known.kbps and carried_kbps > _RISE * known.kbps:
         return _exceeded(known, carried_kbps)._replace(tried_at=now, is_trying=True)
     # Each reading is evidence for one limit only. After that, viewers move, and the rate falls for this reason.
@@ -112,6 +114,19 @@ def learn(known: Bandwidth, readings: Sequence[Reading], now: float) -> Bandwidt
     return known
 
 
+def _carried_kbps(readings: Sequence[Reading]) -> float:
+    """What the link has carried for certain.
+
+    Proxies and the kernel take a segment for each viewer before the link does. That may double the rate of one period,
+    but not of two in a row.
+    """
+    before, latest = (
+        sum(reading.kbps - reading.spare_kbps for reading in period) / _CARRIED_S
+        for period in (readings[-2 * _CARRIED_S : -_CARRIED_S], readings[-_CARRIED_S:])
+    )
+    return max(min(before, latest), latest / 2) / LINK_PAYLOAD
+
+
 def _exceeded(known: Bandwidth, carried_kbps: float) -> Bandwidth:
     """Raise or forget a limit, because the node has sent more. Virtual interfaces may state a speed that is too low."""
     if known.source == "interface":
@@ -126,13 +141,15 @@ def _rate_of_full_link(readings: Sequence[Reading]) -> float:
     if readings[-1].slowed < _SLOWED:
         return 0.0
     for period_s in _PERIODS_S:
-        span = readings[-3 * period_s :]
-        if len(span) < 3 * period_s:
+        if len(readings) < 3 * period_s + _START_S:
             break
-        periods = span[:period_s], span[period_s:-period_s], span[-period_s:]
-        rates = [fmean(reading.kbps for reading in period) for period in periods]
-        # Viewers take some seconds to reach their bitrates, so those count who were there when a period began.
-        first, middle, last = (max(1, period[0].viewers) for period in periods)
+        span = readings[-3 * period_s :]
+        earlier = readings[-3 * period_s - _START_S : -_START_S]
+        rates = [
+            fmean(period) for period in batched((reading.kbps for reading in span), period_s, strict=True)
+        ]
+        viewers = batched((max(1, reading.viewers) for reading in earlier), period_s, strict=True)
+        first, middle, last = map(fmean, viewers)
         last = min(last, max(1, span[-1].viewers))  # the crowd may have left again
         tolerance = _EQUAL + _CHANCE / math.sqrt(last * period_s)
         # Buffers take more than the link while it becomes full, so the rate may fall more than it may rise.
@@ -140,7 +157,7 @@ def _rate_of_full_link(readings: Sequence[Reading]) -> float:
             max(rates) < (1 + tolerance) * min(rates) and rates[2] < (1 + tolerance / 2) * rates[0]
         )
         has_more_viewers = last >= (1 + _GROWTH * tolerance) * first
-        have_slowed = _has_risen([reading.waiting for reading in span])
+        have_slowed = span[-1].waiting >= _MOST_WAIT or _has_risen([reading.waiting for reading in span])
         if period_s >= _STEPS_PERIOD_S and last >= (1 + tolerance) * middle:  # the crowd still grows
             have_slowed |= _has_risen([reading.slowed for reading in span])
         is_explained = fmean(reading.is_explained for reading in span) > _EXPLAINED_MAX
@@ -157,15 +174,14 @@ def _has_risen(shares: Sequence[float]) -> bool:
 def slowed_shares(by_provider: Mapping[str, Slowdown], own_provider: str) -> tuple[float, float]:
     """The shares of the viewers who wait, and who have slowed down in any way; 0 if they are in too few networks.
 
-    The provider with most of them is left out, since the fault may be on its path. A node inside a provider's network
-    has no such path to it.
+    The provider with most of them is left out, since the fault may be on its path. It certainly is, if that provider
+    has twice the share of the others. A node inside a provider's network has no such path to it.
     """
     named = [name for name in by_provider if name not in ("", own_provider)]
     worst = max(named, key=lambda name: by_provider[name].slowed_kbps, default=None)
     others = Slowdown.total(slowdown for name, slowdown in by_provider.items() if name != worst)
-    if len(others.networks) < NETWORKS_MIN or not others.kbps:
-        return 0.0, 0.0
-    return others.waiting_kbps / others.kbps, others.slowed_kbps / others.kbps
+    is_one_path = worst is not None and by_provider[worst].shares[1] > 2 * others.shares[1]
+    return (0.0, 0.0) if is_one_path or len(others.networks) < NETWORKS_MIN else others.shares
 
 
 class LearnedLimit(Struct, frozen=True):

@@ -20,7 +20,7 @@ from edge.state.viewers.session_health import Segment
 
 NETWORKS_MIN = 4  # in which viewers must slow down; fewer may have bad links of their own
 _QUEUE_S = 0.03  # by which a round trip must be longer than usual
-# The usual round trip follows each new one by this share, but a long one only slowly.
+# The usual round trip follows each new one by this share, but only slowly while the viewer waits.
 _FOLLOW = 0.2
 _FOLLOW_LONG = 0.01
 _DURATION_ERROR = 1.05  # durations are means, and their errors must not add up
@@ -35,6 +35,11 @@ class Slowdown(NamedTuple):
     waiting_kbps: float = 0.0  # of those who wait
     slowed_kbps: float = 0.0  # of these, and of those who have stepped down
     networks: frozenset[str] = frozenset()  # in which some have slowed down; at most `NETWORKS_MIN`
+
+    @property
+    def shares(self) -> tuple[float, float]:
+        """Of those who wait, and of all who have slowed down."""
+        return (self.waiting_kbps / self.kbps, self.slowed_kbps / self.kbps) if self.kbps else (0.0, 0.0)
 
     @classmethod
     def total(cls, parts: Iterable[Slowdown], divisor: int = 1) -> Slowdown:
@@ -62,6 +67,10 @@ class SessionSpeed:
     _former_kbps: float = 0.0  # before its steps down
     _stepped_at: float = -math.inf
 
+    @property
+    def _meets_queue(self) -> bool:
+        return self._long_round_trips >= 2
+
     def on_playlist(self, ended_s: float) -> None:
         """A playlist was sent."""
         self._listed_s = ended_s
@@ -78,7 +87,8 @@ class SessionSpeed:
             self._usual_s = max(self._usual_s, round_trip_s)
         is_long = round_trip_s > self._usual_s + _QUEUE_S
         self._long_round_trips = self._long_round_trips + 1 if is_long else 0
-        self._usual_s += (round_trip_s - self._usual_s) * (_FOLLOW_LONG if is_long else _FOLLOW)
+        change_s = min(round_trip_s - self._usual_s, 2 * _QUEUE_S)
+        self._usual_s += change_s * (_FOLLOW_LONG if self._meets_queue else _FOLLOW)
 
     def on_segment(self, segment: Segment, size_bytes: int, now: float, *, is_variant: bool) -> None:
         """A live segment was sent. Those of variants count, or else those of the session's first track."""
@@ -104,7 +114,7 @@ class SessionSpeed:
         if self._last is None:
             return None
         # Players learn of a segment up to one duration after it has appeared, so only a longer delay counts.
-        waits = self._long_round_trips >= 2 or self._behind_s > self._last.duration_s
+        waits = self._meets_queue or self._behind_s > self._last.duration_s
         has_slowed = waits or now < self._stepped_at + _STEP_COUNTS_S
         kbps = self._bitrate_kbps(now)
         return Slowdown(kbps, kbps * waits, kbps * has_slowed, frozenset([self.network] * has_slowed))

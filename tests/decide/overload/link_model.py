@@ -30,6 +30,7 @@ class Player:
     leaves_at: float
     number: int  # of the next segment
     phase_s: float  # after which it learns of a new segment
+    jitter_s: float  # the mean time that is added to its round trips
     throughput: Throughput = field(default_factory=Throughput)
     index: int = 0
     empty_at: float = 0.0
@@ -107,6 +108,7 @@ class World:
                 self.now + rng.expovariate(1 / self.session_s),
                 int(self.now / self.segment_s) - 3,
                 rng.uniform(0, self.segment_s),
+                rng.choice((0.005, 0.005, 0.02, 0.05)),
                 empty_at=self.now + self.segment_s,
             )
             self.players.append(player)
@@ -133,7 +135,7 @@ class World:
         """With jitter, and with the queues of the player's own link and of a thin path."""
         is_slow = player.own_kbps < 2 * LADDER[player.index]
         waits = self._is_queued + (self._path_is_queued and player in self.behind_path) + is_slow
-        return RTT_S + self.rng.expovariate(100) + self.queue_s * waits
+        return RTT_S + self.rng.expovariate(1 / player.jitter_s) + self.queue_s * waits
 
     def _transfer(self):
         now = self.now
