@@ -27,11 +27,9 @@ from edge.admin.viewers_json import viewers_json
 from edge.cache.base import Listeners
 from edge.cache.purge import Purge
 from edge.config import Config
-from edge.config.checks import is_loopback
 from edge.config.sizing import capacity_warning, connections_in_memory
 from edge.decide.orders.table import BANDWIDTHS, CDN_CHANGES, ORIGIN_CHANGES, ORIGIN_CHOICES, SCHEDULED_EVENTS
 from edge.decide.origins.moves import Move
-from edge.decide.overload.learning import Bandwidth
 from edge.dns.explain import explain
 from edge.dns.supervisor import NameServer
 from edge.gossip import GossipNode
@@ -45,7 +43,7 @@ from edge.net.backup import BackupSocket
 from edge.net.bulk import BulkClient, BulkHandler
 from edge.net.discovery import Discovery
 from edge.net.lag import LagMeter
-from edge.net.machine import interface_kbps, read_machine
+from edge.net.machine import read_machine
 from edge.net.tasks import Job, TaskSupervisor
 from edge.net.tls import PublicTls
 from edge.net.udp import GossipTransport
@@ -272,12 +270,6 @@ class Node:
                 kubernetes=kubernetes,
             )
             self._learner = BandwidthLearner(
-                # Viewers on this machine pass no network card.
-                known=Bandwidth(
-                    0
-                    if is_loopback(Address.parse(config.public.bind, "public.bind").host)
-                    else interface_kbps()
-                ),
                 gossip=gossip,
                 overload=serving.overload,
                 health=serving.health,
@@ -294,7 +286,6 @@ class Node:
                 front=serving.front,
                 lacks_connections=self._viewer_connections.are_short,
                 monsoon=self.monsoon,
-                learner=self._learner,
                 pump=send,
                 has_started=lambda: (
                     self._purges.is_current and not (self._joining.problem or self._is_delayed())
@@ -437,6 +428,7 @@ class Node:
             "event-handlers": self._event_handlers.run,
             "load": self._publisher.run,
             "strain": self._publisher.measure,
+            "bandwidth": self._learner.run,
             "monsoon": self.monsoon.run,
             "origins": self._origins.run,
             "streams": self.streams.run,

@@ -172,7 +172,7 @@ def _zone(name: str, value: object) -> Zone:
 
 
 def _settings(value: object, key: str) -> Settings:
-    hint = "write lines such as node.capacity = 3000"
+    hint = 'write lines such as log.level = "debug"'
     tables = _table(value, key, hint)
     _check_fields(tables, f"{key}.", sorted({field.section for field in field_types()}), "section")
     found = {

@@ -113,6 +113,7 @@ def remedies_of(node):
     yield from (f"outage of {one}" for one in node.cache.remedies.outages.streams if "lost" not in str(one))
     yield from (f"{path} is revalidated" for _, path in node.cache.purges._issued_at if "lost" not in path)
     yield from ["it sends viewers away"] * node.cache.remedies.outages.is_failing(time.monotonic())
+    yield from ["it has a limit of bandwidth"] * bool(node.serving.overload.judge.load.bandwidth_kbps)
 
 
 async def play(scene, primary, nodes):

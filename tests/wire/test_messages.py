@@ -142,6 +142,10 @@ ENCODED_RECORD = b'[4,["pune",7,0,"10.0.0.1",7700,"","","","","",{},"",0'
             m.encode_row(replace(ROW, load=replace(ROW.load, bandwidth_kbps=9))),
             b'["pune",7,[1,2,3,4,5,6,0,9,0],0]',
         ),
+        (
+            m.encode_row(replace(ROW, load=replace(ROW.load, bandwidth_kbps=9, bandwidth_source=1))),
+            b'["pune",7,[1,2,3,4,5,6,0,9,0,1],0]',
+        ),
         (m.encode(m.Claim("pune", 7, Status.SUSPECT, "delhi")), b'[5,"pune",7,1,"delhi"]'),
         (m.encode_record(RECORD), ENCODED_RECORD + b"]]"),
         (m.encode_record(RECORD, 5), ENCODED_RECORD + b"],5]"),

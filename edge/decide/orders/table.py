@@ -20,7 +20,7 @@ from edge.decide.orders.cdn_changes import CdnChange
 from edge.decide.orders.origin_changes import Action, OriginChange, parse_url
 from edge.decide.orders.schedule import ScheduledEvent, create_announcement, validate_event
 from edge.decide.origins.moves import MOVE_TTL_S, Move, OriginChoice, StreamMove
-from edge.decide.overload.learning import LearnedLimit
+from edge.decide.overload.common_link import LearnedLimit
 from edge.decide.overload.override import LEVEL_MAX, Override, create_override
 from edge.decide.routing.reroutes import REROUTE_TTL_S, Reroute
 from edge.gossip import forgotten

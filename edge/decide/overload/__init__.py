@@ -24,11 +24,12 @@ Read the files in this order:
 
 1. `thresholds`: the values at or above which a node counts as busy or full, each with its reason.
 2. `judge`: turns processor time, lag and bandwidth into a capacity, a rate of new sessions, and a health.
-3. `bandwidth_cap` and `fair_share`: the cap of one node, and how the nodes share a crowd.
-4. `admission`: whether a node has room. `edge.decide.routing.sessions` uses it to say where a session begins.
-5. `shortages`: the list of all that is short. From it follow the `level` of monsoon mode, the `policy` with the
+3. `learning` and `common_link`: how nodes find their bandwidth if nobody has set it. `summary` tells operators.
+4. `bandwidth_cap` and `fair_share`: the cap of one node, and how the nodes share a crowd.
+5. `admission`: whether a node has room. `edge.decide.routing.sessions` uses it to say where a session begins.
+6. `shortages`: the list of all that is short. From it follow the `level` of monsoon mode, the `policy` with the
    remedies, and what operators see. An operator's `override` replaces the level.
-6. `caps`: the list of all bitrate caps, whatever their reasons.
+7. `caps`: the list of all bitrate caps, whatever their reasons.
 
 `edge.node.overload` measures, and calls these. `edge.public.overload` applies the results to requests.
 """

@@ -38,6 +38,7 @@ _RISE_MIN = 1.3
 _FOLLOW_DWELLS = 2.0  # until players have followed a cap
 _CROWDED = 1.1  # viewers over those who fit at the lowest bitrate
 _CROWDED_USE = 0.7  # share of the bandwidth; with less, their stream needs less than its playlist states
+_FEW_VIEWERS = 10  # what fewer play says little about a crowd, and would make the capacity jump
 _FULL = 0.9  # load at or above which the bandwidth holds viewers back
 _TRIAL_VIEWERS = 1.1  # factor of the capacity during a trial; with more, a cap would follow it
 
@@ -181,7 +182,10 @@ class BandwidthCap:
         self._present_viewers = smooth(self._present_viewers, use.viewers, elapsed_s, _PRESENT_S)
         self._present_kbps = smooth(self._present_kbps, use.kbps, elapsed_s, _PRESENT_S)
         latest_kbps = use.kbps / use.viewers if use.viewers else 0.0
-        if not (use.viewers and use.may_cap):
+        is_quiet = use.viewers < _FEW_VIEWERS and self._present_kbps < LINK_IDLE * self.limit_kbps
+        if is_quiet and use.may_cap and self._highest_kbps and self._cap_kbps is None:
+            self._wanted_kbps = self._highest_kbps
+        elif not (use.viewers and use.may_cap):
             self._wanted_kbps = latest_kbps
         elif not self._wanted_kbps:  # the first estimate errs on the high side
             self._wanted_kbps = max(latest_kbps, 0 if self._follows_count else self._highest_kbps)

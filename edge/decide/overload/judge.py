@@ -82,6 +82,7 @@ class Judge:
         self._viewers_max = config.node.capacity
         self._estimated = EstimatedCapacity(config, estimate)
         self._measured = MeasuredCapacity(config.admission.lag_s)
+        self._strain = Strain()  # of the last second
         self._by_strain: Capacity | None = None  # the last result of `_measured`; None: strain sets no limit
         self.bandwidth = BandwidthCap(config.monsoon, config.admission.kbps)
         self.session_rate = SessionRate(config.admission.lag_s)
@@ -89,10 +90,18 @@ class Judge:
         self.capacity_max = self.capacity  # at the lowest bitrate
         self.load = Load(0, 0, 0, self.capacity.viewers, 0, 0)  # the last `report`
 
+    @property
+    def is_strained(self) -> bool:
+        """Whether the node's own processes may slow viewers down."""
+        strain = self._strain
+        is_late = max(self.load.lag_ms / 1000, strain.queue_s) >= self._admission.lag_s
+        return is_late or strain.lacks_connections or strain.processor >= PROCESSOR_WITH_STARTS
+
     def on_strain(
         self, strain: Strain, viewers: int, renditions: int, arrivals: Arrivals, now: float
     ) -> None:
         """Add the strain of the last second, and the work that has caused it."""
+        self._strain = strain
         self._by_strain = self._measured.update(strain, viewers, now, renditions)
         if self._admission.enabled:
             self.session_rate.update(strain, _work(viewers, renditions), arrivals, now)

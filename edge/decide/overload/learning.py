@@ -14,28 +14,20 @@ A limit rises when the node sends more, and is forgotten when it sends much more
 never see that. So while the limit holds viewers back, the node makes a trial now and then: it lifts its bitrate cap,
 and takes a few more viewers, until more viewers slow down. A limit is also on trial when it has just been found, and
 when the node is full for the first time in a while. So a wrong or outdated one caps nobody.
-
-Nodes of one zone may be behind one link, and nodes of one zone address are behind one balancer. Each learns its own
-part. If half of them have found a limit, it is taken to be a common one.
 """
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from itertools import batched
-from statistics import fmean, median_low
+from statistics import fmean
 from typing import NamedTuple
 
-from msgspec import Struct
-
 from edge.decide.overload.thresholds import LINK_PAYLOAD
-from edge.model import Count
 from edge.state.reports import round_to_two_digits
-from edge.state.view import ClusterView, NodeView
 from edge.state.viewers.slowdown import NETWORKS_MIN, Slowdown
 
 # The node compares three periods of equal length. Short ones suit a rush, and long ones a crowd that grows slowly.
 _PERIODS_S = (4, 6, 8, 12, 18, 30, 48, 72, 120, 180, 300)
-READINGS_KEPT = 3 * _PERIODS_S[-1]
 # The rates of the periods count as equal if they differ by less than `_EQUAL` and chance. Chance is `_CHANCE` over the
 # root of viewers times seconds: 25% for 25 viewers in 4 s, and 1% for 1,000 viewers in a minute.
 _EQUAL = 0.03
@@ -47,6 +39,7 @@ _SLOWED = 0.25  # by which the share of the viewers who slow down must have rise
 _MOST_WAIT = 0.5  # this share needs no rise: the link may have been full before the first period
 _EXPLAINED_MAX = 0.25  # share of the seconds in which something else may have held viewers back
 _START_S = 3  # until a new viewer has reached their bitrate
+READINGS_KEPT = 3 * _PERIODS_S[-1] + _START_S
 _CARRIED_S = 12  # a multiple of the usual durations of segments
 # Factors of a limit. Smaller changes are chance, and the figure should not jump.
 _RISE = 1.05
@@ -105,10 +98,8 @@ def learn(known: Bandwidth, readings: Sequence[Reading], now: float) -> Bandwidt
         return known.with_learned(full_kbps)._replace(found_at=now, tried_at=now, is_trying=True)
     tried_s = now - known.tried_at
     if known.is_trying:
-        is_over = tried_s >= _TRIAL_MAX_S or _has_risen(
-            [reading.slowed for reading in readings[-1 - int(tried_s) :]]
-        )
-        return known._replace(is_trying=not is_over)
+        slowed = [reading.slowed for reading in readings[-1 - int(tried_s) :]]
+        return known._replace(is_trying=tried_s < _TRIAL_MAX_S and not _has_risen(slowed))
     if readings[-1].is_full and tried_s >= TRIAL_EVERY_S:
         return known._replace(tried_at=now, is_trying=True)
     return known
@@ -137,25 +128,22 @@ def _exceeded(known: Bandwidth, carried_kbps: float) -> Bandwidth:
 
 
 def _rate_of_full_link(readings: Sequence[Reading]) -> float:
-    """What the node sends, kbit/s, if both signs show that its link is full; else 0."""
+    """What the node sends, kbit/s, if its link is full; else 0."""
     if readings[-1].slowed < _SLOWED:
         return 0.0
     for period_s in _PERIODS_S:
         if len(readings) < 3 * period_s + _START_S:
             break
         span = readings[-3 * period_s :]
+        rates = _means([reading.kbps for reading in span])
+        # The viewers who have had time to reach their bitrates, unless they have left again.
         earlier = readings[-3 * period_s - _START_S : -_START_S]
-        rates = [
-            fmean(period) for period in batched((reading.kbps for reading in span), period_s, strict=True)
-        ]
-        viewers = batched((max(1, reading.viewers) for reading in earlier), period_s, strict=True)
-        first, middle, last = map(fmean, viewers)
-        last = min(last, max(1, span[-1].viewers))  # the crowd may have left again
+        first, middle, last = _means([max(1, min(reading.viewers, span[-1].viewers)) for reading in earlier])
         tolerance = _EQUAL + _CHANCE / math.sqrt(last * period_s)
+
         # Buffers take more than the link while it becomes full, so the rate may fall more than it may rise.
-        has_same_rate = (
-            max(rates) < (1 + tolerance) * min(rates) and rates[2] < (1 + tolerance / 2) * rates[0]
-        )
+        is_steady = max(rates) < (1 + tolerance) * min(rates)
+        has_same_rate = is_steady and rates[2] < (1 + tolerance / 2) * rates[0]
         has_more_viewers = last >= (1 + _GROWTH * tolerance) * first
         have_slowed = span[-1].waiting >= _MOST_WAIT or _has_risen([reading.waiting for reading in span])
         if period_s >= _STEPS_PERIOD_S and last >= (1 + tolerance) * middle:  # the crowd still grows
@@ -164,6 +152,11 @@ def _rate_of_full_link(readings: Sequence[Reading]) -> float:
         if has_same_rate and has_more_viewers and have_slowed and not is_explained:
             return fmean(rates[1:])
     return 0.0
+
+
+def _means(values: Sequence[float]) -> list[float]:
+    """The means of three periods."""
+    return [fmean(period) for period in batched(values, len(values) // 3, strict=True)]
 
 
 def _has_risen(shares: Sequence[float]) -> bool:
@@ -182,51 +175,3 @@ def slowed_shares(by_provider: Mapping[str, Slowdown], own_provider: str) -> tup
     others = Slowdown.total(slowdown for name, slowdown in by_provider.items() if name != worst)
     is_one_path = worst is not None and by_provider[worst].shares[1] > 2 * others.shares[1]
     return (0.0, 0.0) if is_one_path or len(others.networks) < NETWORKS_MIN else others.shares
-
-
-class LearnedLimit(Struct, frozen=True):
-    """What a node tells the cluster, and stores."""
-
-    node: str
-    kbps: Count  # its own part; 0: it has found that a limit is gone
-    nodes: Count  # that served behind its link at that time, with itself
-
-
-def neighbours(view: ClusterView) -> list[NodeView]:
-    """The other members that may share this node's link: those of its zone address, or else of its zone."""
-    me = view.me
-    assert me
-    link = me.member.zone_url or me.member.zone
-    return [
-        node for node in view.nodes if node is not me and (node.member.zone_url or node.member.zone) == link
-    ]
-
-
-def count_serving(others: Iterable[NodeView]) -> int:
-    """How many nodes serve behind a link: this one, and those of its `neighbours` that take viewers."""
-    return 1 + sum(node.takes_viewers for node in others)
-
-
-def stored_kbps(limits: Mapping[str, LearnedLimit], name: str, others: Sequence[NodeView]) -> int:
-    """The learned limit of a node, from what it and its `neighbours` have told; 0 if there is none.
-
-    A common limit also holds for nodes that have learned nothing themselves. While nodes are missing, the others have
-    their parts. But further nodes make no part smaller, because each machine may have a limit of its own. A limit that
-    is too high costs no more than none, and is soon corrected.
-    """
-    own = limits.get(name)
-    told = [own, *(limits.get(node.name) for node in others)]
-    found = [limit for limit in told if limit and limit.kbps]
-    is_common = found and 2 * len(found) >= max(limit.nodes for limit in found)
-    if not is_common:
-        return own.kbps if own else 0
-    serving = count_serving(others)
-    sources = [own] if own else found
-    return median_low(round(limit.kbps * max(1, limit.nodes / serving)) for limit in sources)
-
-
-def spare_kbps(others: Iterable[NodeView]) -> float:
-    """What `neighbours` leave unused of their learned limits. On a common link, this node can send that on top."""
-    loads = (node.load.value for node in others if node.load and node.takes_viewers)
-    learned = (load for load in loads if load.bandwidth_is == "learned")
-    return sum(max(0.0, LINK_PAYLOAD * load.bandwidth_kbps - load.kbps) for load in learned)

@@ -1,1 +1,1 @@
-"""The two loops that measure a node, call `edge.decide.overload`, and tell the cluster the results."""
+"""The loops that measure a node, call `edge.decide.overload`, and tell the cluster the results."""

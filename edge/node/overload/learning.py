@@ -3,21 +3,23 @@
 A learned limit is an order of its node. So other nodes know it, and it outlasts restarts.
 """
 
+import asyncio
 import time
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
 from edge.cache.base import NodeCache
+from edge.config.checks import is_loopback
 from edge.decide.orders.table import BANDWIDTHS
-from edge.decide.overload import learning
+from edge.decide.overload import common_link, learning
 from edge.decide.overload.caps import CapReason
-from edge.decide.overload.judge import Strain
-from edge.decide.overload.learning import Bandwidth, LearnedLimit, Reading
+from edge.decide.overload.common_link import LearnedLimit
+from edge.decide.overload.learning import Bandwidth, Reading
 from edge.decide.overload.summary import format_mbps
-from edge.decide.overload.thresholds import PROCESSOR_WITH_STARTS
 from edge.gossip import GossipNode
-from edge.model import Durable, GossipEvent
+from edge.model import Address, Durable, GossipEvent
+from edge.net.machine import interface_kbps
 from edge.node.orders.events import DurableEvents
 from edge.node.viewers.health import HealthMonitor
 from edge.public.overload.protection import Overload
@@ -30,7 +32,6 @@ _LIMITS_MAX = 4096
 class BandwidthLearner:
     """Learns the bandwidth of a node that has no `admission.kbps`."""
 
-    known: Bandwidth  # at first, the speed of its interfaces
     gossip: GossipNode
     overload: Overload  # counts the bytes, and applies the limit
     health: HealthMonitor  # knows which viewers slow down
@@ -40,6 +41,10 @@ class BandwidthLearner:
     on_event: Callable[[GossipEvent], None]
 
     def __post_init__(self) -> None:
+        config = self.overload.config
+        # Viewers on this machine pass no network card. And an operator's count stands for the bandwidth at first.
+        is_local = is_loopback(Address.parse(config.public.bind, "public.bind").host)
+        self.known = Bandwidth(0 if is_local or config.node.capacity else interface_kbps())
         self._name = self.gossip.member.name
         self._limits = BoundedDict[str, LearnedLimit](_LIMITS_MAX)  # by node
         self._readings = deque[Reading](maxlen=learning.READINGS_KEPT)
@@ -47,20 +52,25 @@ class BandwidthLearner:
         self._bytes_total = 0  # at that time
         self.events.subscribe(BANDWIDTHS, self._on_order)
 
-    def update(self, strain: Strain, lag_s: float, now: float) -> None:
+    async def run(self) -> None:
+        """Call `update` each second until cancelled, unless the bandwidth is set."""
+        while True:
+            if not self.overload.config.admission.kbps:
+                self.update(time.monotonic())
+            await asyncio.sleep(1)
+
+    def update(self, now: float) -> None:
         """Add the last second."""
-        if self.overload.config.admission.kbps:
-            return
-        others = learning.neighbours(self.gossip.view())
-        stored_kbps = learning.stored_kbps(self._limits, self._name, others)
+        others = common_link.neighbours(self.gossip.view())
+        stored_kbps = common_link.stored_kbps(self._limits, self._name, others)
         if stored_kbps != self.known.learned_kbps:
             self.known = self.known.with_learned(stored_kbps)
-        self._readings.append(self._read(strain, lag_s, learning.spare_kbps(others), now))
+        self._readings.append(self._read(common_link.spare_kbps(others), now))
         before = self.known
         self.known = learning.learn(before, list(self._readings), now)
         self.overload.judge.bandwidth.set_limit(self.known)
         if self.known.learned_kbps != before.learned_kbps:
-            limit = LearnedLimit(self._name, self.known.learned_kbps, learning.count_serving(others))
+            limit = LearnedLimit(self._name, self.known.learned_kbps, common_link.count_serving(others))
             self._limits.put(self._name, limit)  # also if the log has no room for it
             self.events.try_to_create(BANDWIDTHS, limit, self.orders_max)
         if text := _describe(before, self.known):
@@ -70,19 +80,15 @@ class BandwidthLearner:
         """Whether an order is worth renewing."""
         return limit.kbps > 0 and self.gossip.view().node(limit.node) is not None
 
-    def _read(self, strain: Strain, lag_s: float, spare_kbps: float, now: float) -> Reading:
+    def _read(self, spare_kbps: float, now: float) -> Reading:
         traffic = self.overload.traffic
         sent_kbit = (traffic.bytes_total - self._bytes_total) * 8 / 1000
         elapsed_s = max(1.0, now - self._read_at)
         self._bytes_total = traffic.bytes_total
         self._read_at = now
-        is_strained = (
-            strain.processor >= PROCESSOR_WITH_STARTS
-            or strain.lacks_connections
-            or max(lag_s, strain.queue_s) >= self.overload.config.admission.lag_s
-        )
         remedies = self.cache.remedies
         has_slow_origin = any(link.is_congested(now) for link in remedies.links.states.values())
+        has_bad_origin = has_slow_origin or bool(remedies.outages.streams)
         # A cap because players stall may be due to the full link. Unlike the others, it does not hold the rate.
         caps = self.overload.caps
         is_capped = any(cap.reason != CapReason.QUALITY for cap in caps.at((caps.zone, "")))
@@ -92,7 +98,7 @@ class BandwidthLearner:
             viewers=traffic.viewer_count(now),
             waiting=waiting,
             slowed=slowed,
-            is_explained=is_strained or has_slow_origin or is_capped or bool(remedies.outages.streams),
+            is_explained=self.overload.judge.is_strained or has_bad_origin or is_capped,
             is_full=self.overload.judge.bandwidth.is_full,
             spare_kbps=spare_kbps if self.known.learned_kbps else 0.0,
         )

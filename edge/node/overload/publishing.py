@@ -16,7 +16,6 @@ from edge.gossip import GossipNode
 from edge.net.lag import LagMeter
 from edge.net.machine import cores_limit
 from edge.net.processor import ProcessorMeter, read_processes
-from edge.node.overload.learning import BandwidthLearner
 from edge.node.overload.monsoon import MonsoonRunner
 from edge.public.overload.protection import Overload
 from edge.public.port.front import FrontCache
@@ -36,7 +35,6 @@ class LoadPublisher:
     front: FrontCache | None
     lacks_connections: Callable[[int], bool]  # with so many viewers, if no cache is in front
     monsoon: MonsoonRunner
-    learner: BandwidthLearner
     pump: Callable[[], None]  # sends pending datagrams
     has_started: Callable[[], bool]  # False: it is too early for viewers
     draining: bool = False  # True: other nodes send no viewers here
@@ -50,12 +48,11 @@ class LoadPublisher:
             await asyncio.sleep(PUBLISH_EVERY_S)
 
     async def measure(self) -> None:
-        """Measure the strain and the bandwidth every `MEASURE_EVERY_S` until cancelled."""
+        """Measure the strain every `MEASURE_EVERY_S` until cancelled."""
         while True:
             viewers = self.overload.traffic.viewer_count(time.monotonic())
             strain = self.front.strain() if self.front else self._own_strain(viewers)
             self.overload.on_strain(strain, viewers, self.cache.live.watched_folders())
-            self.learner.update(strain, self.lag.lag_s, time.monotonic())
             await asyncio.sleep(MEASURE_EVERY_S)
 
     def _own_strain(self, viewers: int) -> Strain:

@@ -170,7 +170,7 @@ def test_a_download_is_forgotten():
 def test_the_cap_is_never_below_half_of_the_setting():
     node = Node(10_000)
     node.serve([3000] * 100, 60)
-    assert node.cap.kbps == MonsoonConfig().ladder_kbps / 2
+    assert node.cap.kbps == MonsoonConfig().playable_kbps / 2
     node.serve([], 11)
     assert node.cap.kbps is None
 
@@ -179,3 +179,18 @@ def test_the_cap_is_never_below_that_of_the_highest_allowed_level():
     node = knowing_node(level_max=1)
     node.serve([3000] * 800, 60)
     assert node.cap.kbps == 800
+
+
+def test_the_capacity_does_not_follow_a_single_viewer():
+    node = Node(600_000)
+    node.cap.set_renditions(300, 6000)
+    for screens in ([], [9000], [700], [300, 3000], []):
+        node.serve(screens, 30)
+        assert node.cap.viewers == 100
+
+
+def test_a_link_with_far_too_many_viewers_offers_no_room_for_more():
+    node = Node(32_000, link_kbps=29_000)
+    node.cap.set_renditions(300, 6000)
+    node.serve([6000] * 170, 60)  # each gets 170 kbit/s
+    assert node.cap.viewers_max == pytest.approx(88)

@@ -1,5 +1,6 @@
 """How viewers share a cluster that lacks bandwidth."""
 
+from collections import Counter
 from dataclasses import replace
 
 import msgspec
@@ -7,7 +8,7 @@ import pytest
 
 from decide.views import view, zone_node
 from edge.decide.orders.event_capacity import check_bitrate
-from edge.decide.overload.fair_share import LOWEST_KBPS, Growth, Offer, fair_kbps
+from edge.decide.overload.fair_share import LOWEST_KBPS, WANTED_KBPS, Growth, Offer, fair_kbps
 from edge.decide.routing.shards import Shard
 from edge.decide.routing.steering import SteeringPolicy, SteeringTable
 from edge.decide.routing.zone_choice import ZoneChoice, sum_zones
@@ -78,3 +79,15 @@ def test_the_bitrate_of_an_expected_peak():
     assert check_bitrate(500, both).text == "the peak fits into the bandwidth at a mean of 1,056 kbit/s"
     assert "but the nodes admit only 1.8 K viewers" in check_bitrate(2000, both).text
     assert check_bitrate(500, cluster(mumbai=load(0), pune=load(0, bandwidth_kbps=0))).kbps is None
+
+
+def test_a_crowd_moves_to_nodes_that_know_no_limit():
+    loads = {
+        "mumbai": load(500),
+        "chennai": load(10, 0, bandwidth_kbps=0),
+        "delhi": load(10, 0, bandwidth_kbps=0),
+    }
+    assert fair_kbps(loads.values()) == WANTED_KBPS
+    table = SteeringTable(cluster(**loads), SteeringPolicy(shards=64))
+    moved_to = Counter(table.steer(Shard("mumbai", number)).nodes[0] for number in range(64))
+    assert moved_to == {"chennai": pytest.approx(32, abs=8), "delhi": pytest.approx(32, abs=8)}
