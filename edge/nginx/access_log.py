@@ -43,9 +43,8 @@ class LogLine(msgspec.Struct, gc=False, array_like=True):
     forwarded: str = ""  # the header in which proxies name the viewer
     entry: str = ""  # not empty at /v1/route/<path>
     token_id: str = ""
-    is_counted: bool | int = (
-        True  # this, `method` and the three after it have values only for the operators' log
-    )
+    # This, `method` and the three after that have values only for the operators' log.
+    is_counted: bool | int = True
     ended_s: float = 0.0  # since 1970
     duration_s: float = 0.0
     method: str = ""

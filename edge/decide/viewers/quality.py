@@ -31,9 +31,7 @@ _UNLIMITED = float("inf")  # `NO_CAP` for sorting, where it must come after ever
 class CapPolicy:
     """When to change a cap, and the bitrates to choose from."""
 
-    ladder_kbps: tuple[
-        int, ...
-    ]  # peak bitrates of the renditions, lowest first; fewer than two: no cap begins
+    ladder_kbps: tuple[int, ...]  # peak bitrates, lowest first; with fewer than two, no cap begins
     stalls_high: float  # lower the cap at or above this share of stalled requests
     stalls_low: float  # raise the cap while the share is below this
     hold_s: float  # and has been for this long
@@ -100,12 +98,8 @@ def propose(previous: CapProposal, stats: PlaceStats | None, policy: CapPolicy, 
     unchanged = previous._replace(good_since=None)
     has_ample_throughput = 0 < AMPLE * stats.kbps <= stats.reach_kbps  # then a cap would not help
     is_settling = previous.cap_kbps != NO_CAP and now - previous.changed_at < SETTLE_S
-    if (
-        stats.stalls < policy.stalls_high
-        or has_ample_throughput
-        or is_settling
-        or len(policy.ladder_kbps) < 2
-    ):
+    has_choice = len(policy.ladder_kbps) > 1
+    if stats.stalls < policy.stalls_high or has_ample_throughput or is_settling or not has_choice:
         return unchanged
     cap_kbps = _lower_cap(previous.cap_kbps, stats, policy.ladder_kbps)
     if cap_kbps == previous.cap_kbps:

@@ -42,7 +42,7 @@ class BandwidthLearner:
 
     def __post_init__(self) -> None:
         config = self.overload.config
-        # Viewers on this machine pass no network card. And an operator's count stands for the bandwidth at first.
+        # Viewers on this machine pass no network card. And a count that is set stands for the bandwidth at first.
         is_local = is_loopback(Address.parse(config.public.bind, "public.bind").host)
         self.known = Bandwidth(0 if is_local or config.node.capacity else interface_kbps())
         self._name = self.gossip.member.name
