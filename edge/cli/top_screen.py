@@ -113,8 +113,6 @@ def _header(
     head = snapshot.head
     summary = map(_line, summary_lines(snapshot.viewers, width, text_lines))
     lines = [_title_line(head, sort, width), _traffic_line(head), *summary, _members_line(snapshot)]
-    if text_lines > 1:  # there is room
-        lines.insert(-1, _line(Text("Bandwidth".ljust(NAME_WIDTH) + printable(head.bandwidth))))
     if snapshot.services:
         lines.append(_services_line(snapshot.services))
     if head.cut:
@@ -123,6 +121,8 @@ def _header(
         lines.append(_line(shortage_line(head.shortages)))
     elif head.mode != "clear":
         lines.append(_line(Text(f"{head.mode}, level {head.level}: {printable(head.reason)}", "magenta")))
+    if text_lines > 1:  # there is room
+        lines.append(_line(Text("Bandwidth".ljust(NAME_WIDTH) + printable(head.bandwidth))))
     if outage:
         lines.append(_line(Text(_describe_outage(outage), "bold white on red")))
     return lines

@@ -43,7 +43,9 @@ _FAILURES = {
 _ORIGIN_REMEDY = (
     "`edge origins` shows each origin. Check that it runs, and cache.origins or origins of the service."
 )
-_FULL_REMEDY = "`edge route PATH --explain` and `edge monsoon status` say why. Add nodes, or another CDN."
+_FULL_REMEDY = (
+    "`edge route PATH --explain` and `edge monsoon status` say why. Add nodes, or remove node.capacity."
+)
 _Explanation = tuple[Topic, str, str]  # with the fault and the remedy
 _SESSION: _Explanation = (
     "origin",

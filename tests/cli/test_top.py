@@ -47,6 +47,7 @@ def view(*members, partition=None, viewers=WELL):
         "cluster": "demo",
         "uptime_s": 185.0,
         "totals": {"streams": sum(load["streams"] for load in loads), "mbps": 122.1, "rps": 480},
+        "bandwidth": {"text": "250 Mb/s learned (mumbai); still unknown (pune)", "advice": "teach it"},
         "partition": partition,
         "viewers": viewers,
         "members": list(members),

@@ -27,6 +27,7 @@ OTHER_UNITS = {
 LABELS = {
     "accepted_by": "members: gossip.members_max",
     "binding": "streams, bandwidth or lag",
+    "source": "BANDWIDTH_SOURCES",
     "cdn": "other CDNs: CDNS_MAX",
     "class": "regular or urgent",
     "cluster": "one series",

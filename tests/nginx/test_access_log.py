@@ -138,7 +138,7 @@ def test_more_viewers_than_a_node_has_make_no_longer_report(log, monkeypatch):
     ]
     log.counter.count(
         [
-            LogLine(200, 9, "HIT", path, address, "", f"sid%3D%22{sid}%22", "")
+            LogLine(200, 50_000, "HIT", path, address, "", f"sid%3D%22{sid}%22", "")
             for path, address, sid in viewers
         ]
     )

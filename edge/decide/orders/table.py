@@ -270,7 +270,6 @@ BANDWIDTHS = OrderType[LearnedLimit](
     lambda _node, limit, _accepted_by: limit,
     lambda limit: (limit.node, limit),
     renewal=RenewedBy.CLUSTER,
-    in_kubernetes=True,
 )
 # The name is a path to revalidate, without its first slash. The body says whether that is a `url` or a `prefix`.
 RESTARTS = _text_type(EventKind.OVERRIDE, "restart/", 60)

@@ -33,9 +33,7 @@ class Crowds:
         self._free = free
         self._viewer_kbps = viewer_kbps
         self.sizes: dict[str, int] = {}
-        self.received: dict[
-            str, DecayingSum
-        ] = {}  # network of a crowd → the kbit that it has received lately
+        self.received = dict[str, DecayingSum]()  # network of a crowd → the kbit that it has got lately
         self.share = 1.0  # of a viewer's data, the share that this node sends
         self._uncounted = 0
         self._updated_at = -math.inf

@@ -9,6 +9,7 @@ from edge.decide.orders.origin_changes import OriginChange
 from edge.decide.orders.schedule import ScheduledEvent, create_announcement
 from edge.decide.orders.table import OrderType, RenewedBy, Text, is_saved_in_kubernetes, is_stored
 from edge.decide.origins.moves import Move, OriginChoice, StreamFault, StreamMove
+from edge.decide.overload.common_link import LearnedLimit
 from edge.decide.overload.override import Override
 from edge.decide.routing.reroutes import Reroute
 from edge.model import Durable, EventKind
@@ -52,6 +53,12 @@ WRITTEN = [
         Reroute(("a/b", "jio"), "a", 4, 1, 2, 50),
         "reroute/a%2Fb/jio",
         '[["a/b","jio"],"a",4,1,2,50,"trying",[],0,0]',
+    ),
+    (
+        table.BANDWIDTHS,
+        LearnedLimit("pune", 4800, 2),
+        "bandwidth/pune",
+        '{"node":"pune","kbps":4800,"nodes":2}',
     ),
     (table.RESTARTS, Text("live/", "prefix"), "restart/live/", "prefix"),
 ]

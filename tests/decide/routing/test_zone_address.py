@@ -61,9 +61,14 @@ def test_asked_node_keeps_a_viewer_if_it_is_near_and_has_room(asked, place, is_k
 
 def test_pathways_stay_when_nodes_come_and_go():
     lost = node("pune-1", status=Status.UNREACHABLE)
-    for pune in ([node("pune-0")], [node("pune-0"), lost, node("pune-2", level=4), node("pune-3", health=0)]):
-        answers = orders(*pune, node("delhi-0"), node("delhi-1"), views.node("goa-0", zone="goa"))
-        assert {one.nodes for one in answers} == {("pune.example", "delhi.example", "goa-0")}
+    others = node("delhi-0"), node("delhi-1"), views.node("goa-0", zone="goa")
+    before = orders(node("pune-0"), *others)
+    answers = orders(node("pune-0"), lost, node("pune-2", level=4), node("pune-3", health=0), *others)
+    assert [one.nodes for one in answers] == [one.nodes for one in before]
+    assert {one.nodes for one in answers} == {
+        ("pune.example", "delhi.example", "goa-0"),
+        ("pune.example", "goa-0", "delhi.example"),
+    }
     assert answers[0].pathways[0].url == "https://pune.example"
 
 
