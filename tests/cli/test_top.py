@@ -142,7 +142,8 @@ def test_partition_is_described_and_lost_nodes_are_marked():
     assert "up 3 min 5 s" in lines[0]
     assert lines[6].startswith("3 nodes: 2 alive, 1 unreachable")
     assert "Partition for 12 s: this side, 2 of 3 nodes, is the majority; lost: north 1" in lines[7]
-    assert [line.split() for line in lines[9:13]] == [
+    assert lines[8] == "Bandwidth     250 Mb/s learned (mumbai); still unknown (pune)"
+    assert [line.split() for line in lines[10:14]] == [
         ["NAME", "ZONE", "STATUS", "LOAD", "VIEWERS", "LVL", "AGE", "RTT"],
         ["mumbai", "west", "alive", "███████▋", "95%", "95", "0", "0.2s", "this"],
         ["pune", "west", "alive", "████····", "50%", "50", "0", "0.2s", "12%", "lost"],

@@ -200,3 +200,18 @@ async def test_a_crowd_gets_what_another_zone_can_spare(
         assert Counter([await route("mumbai") for _ in range(30)]) == {None: 30}
         await asyncio.sleep(2 * table().max_age_s)
         assert await route("pune") == "pune"
+
+
+@pytest.mark.parametrize("backend", BACKENDS)
+@pytest.mark.parametrize("path", [MAIN, f"/v1/route{MAIN}"])
+async def test_a_cluster_with_far_too_many_viewers_admits_nobody(
+    backend, path, origin, running, http, tmp_path, monkeypatch
+):
+    settings = SETTINGS | {"cache__origin": origin.url}
+    async with started_zone(
+        backend, running, http, tmp_path, ["127.0.0.1"] * 2, zones=("mumbai", "pune"), **settings
+    ) as subjects:
+        await asyncio.gather(*map(begin, subjects))
+        await asyncio.gather(*(MockAudience(subject, monkeypatch).grow_to(180) for subject in subjects))
+        await until(lambda: all(node.level >= 3 for node in subjects[0].node.gossip.view().nodes))
+        assert {(await begin(subjects[0], path)).status for _ in range(10)} == {503}

@@ -51,7 +51,7 @@ class Session(NamedTuple):
     query: RouteQuery  # their path and place
     is_new: bool = True  # False: they have been admitted before, and are never refused for lack of room
     priority: Priority = Priority.LIVE
-    chosen: RouteAnswer | None = None  # by routing, for `Way.ROUTED`; None: no node takes viewers
+    chosen: RouteAnswer | None = None  # by routing, for `Way.ROUTED`; None: no node takes new viewers
     is_proxied: bool = True  # a proxy can give their requests to any node of this zone address
     was_just_moved: bool = False  # by another node; a second redirect could become a loop
     cdns: frozenset[Need] = frozenset()  # the needs for which another CDN may take them
@@ -124,7 +124,12 @@ Start = Here | AtZone | AtNode | AtCdn | Refused
 def where_to_begin(session: Session, node: ThisNode, router: Router, now: float) -> Start:
     """Decide where a session begins, by the list in the module's docstring. Only the arguments count."""
     if session.way is Way.ROUTED and session.chosen is None:
-        return AtCdn(Need.FAILOVER) if Need.FAILOVER in session.cdns else Refused(Reason.NO_NODE)
+        if Need.FAILOVER in session.cdns:
+            return AtCdn(Need.FAILOVER)
+        # Routing also chooses none if all nodes are far too full. Then the search for room decides.
+        has_nodes = any(other.takes_viewers for other in router.table(now).view.nodes)
+        if not (has_nodes and session.is_new and node.admission.enabled):
+            return Refused(Reason.NO_NODE)
     if not session.is_new:
         return _as_asked(session, router, Reason.RUNNING)
     if session.way is not Way.TURNED_AWAY:  # one that was turned away must find room elsewhere
@@ -192,7 +197,7 @@ def _find_room(
     """A node with room on the terms of a search, if there is one."""
     table = router.table(now)
     chosen = session.chosen
-    if chosen is None:  # the viewer has requested the playlist from this node
+    if chosen is None:  # the viewer has requested the playlist from this node, or routing has found none
         if session.way is Way.DIRECT and (start := _without_redirect(session, node, table, search)):
             return start
         return None if session.was_just_moved else _nearest(session, router, search, now)

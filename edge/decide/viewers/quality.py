@@ -138,10 +138,19 @@ class CapAgreement:
         self.proposals: dict[ZoneIsp, CapProposal] = {}  # of this node
         self.agreed: dict[ZoneIsp, AgreedCap] = {}  # the caps in effect, as of the last `apply_agreed`
 
-    def propose(self, own: Quality, view: ClusterView, now: float, moved: Container[ZoneIsp] = ()) -> Quality:
+    def propose(
+        self,
+        own: Quality,
+        view: ClusterView,
+        now: float,
+        moved: Container[ZoneIsp] = (),
+        *,
+        is_overloaded: bool = False,
+    ) -> Quality:
         """Update the proposals, and return this node's statistics `own` with them, to be sent to the cluster.
 
-        The places in `moved` get no cap, which would hide whether their reroute helps.
+        The places in `moved` get no cap, which would hide whether their reroute helps. Nor does any place while the
+        node `is_overloaded`: its own cap answers those stalls, and ends as soon as the crowd has gone.
         """
         self.stats = place_stats(view, now)
         previous, self.proposals = self.proposals, {}
@@ -149,6 +158,8 @@ class CapAgreement:
             place = (report.zone, report.isp)
             if place in moved:
                 proposal = CapProposal(reason="viewers are rerouted instead")
+            elif is_overloaded:
+                proposal = CapProposal(reason="this node lacks bandwidth, which explains stalls")
             else:
                 before = previous.get(place, CapProposal())
                 proposal = propose(before, self.stats.get(place), self.policy, now)

@@ -134,6 +134,8 @@ def test_a_place_whose_viewers_are_rerouted_gets_no_cap():
     caps, own = CapAgreement(POLICY), (place(stalls=100),)
     assert caps.propose(own, cluster(own), 1.0)[0].cap_kbps == 1500
     assert caps.propose(own, cluster(own), 2.0, {("mumbai", "")})[0].cap_kbps == NO_CAP
+    assert caps.propose(own, cluster(own), 3.0)[0].cap_kbps == 1500
+    assert caps.propose(own, cluster(own), 4.0, is_overloaded=True)[0].cap_kbps == NO_CAP
 
 
 def test_removed_cap_is_not_explained_with_the_reason_for_the_cap():
