@@ -6,6 +6,7 @@ must have, in the step that says what to do. Empty these tables after a release.
 
 CHANGES = {
     "setting.node.capacity": "`node.capacity`",
+    "setting.monsoon.ladder_kbps": "`monsoon.ladder_kbps = 800`",
     "setting.steering.enabled": "`steering.enabled`",
     "setting.steering.ttl_s": "`steering.ttl_s`",
     "setting.prewarm.rate_min": "`prewarm.rate_min`",

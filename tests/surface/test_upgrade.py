@@ -5,6 +5,7 @@ import json
 import operator
 import re
 import shutil
+from urllib.parse import urlsplit
 
 import pytest
 
@@ -78,7 +79,8 @@ def test_a_released_node_and_todays_form_one_cluster(today, released, files):
 
 def test_a_released_node_and_todays_prefetch_what_is_popular_at_the_other(released, origin_url):
     def is_prefetched(path, busy, cold):
-        ask(busy.public, path)
+        for client in (1, 2, 3):  # fewer make nothing popular
+            get(urlsplit(busy.public).port, path, f"127.0.0.{client}")
         trends = ask(cold.admin, "/v1/prewarm").json["trending"]
         return any(trend["path"] == path and trend["held"] for trend in trends)
 

@@ -189,7 +189,7 @@ async def test_level_3_refuses_recordings_and_new_sessions(running, http):
     assert (await get(http, media + "playlist.m3u8", **new))[0] == 503
     assert (await get(http, media + "playlist.m3u8", **new))[0] == 503  # a refused viewer is not counted
     status, text, _ = await get(http, pune.member.public + "/v1/route?path=/live/v240/playlist.m3u8")
-    assert (status, text) == (503, "no node takes viewers at the moment\n")
+    assert (status, text) == (503, "no node has capacity for another viewer; please try again later\n")
     assert pune.monsoon.overload.shed == {"recorded": 1, "session": 2, "uncached": 0}
     assert 'edge_monsoon_refused_total{reason="session"} 2.0' in await metric_lines(http, pune)
 
