@@ -5,13 +5,12 @@ import json
 import operator
 import re
 import shutil
-from urllib.parse import urlsplit
 
 import pytest
 
 from surface.changes import REMOVED_SETTINGS
 from surface.orders import order
-from surface.processes import NOWHERE, alive, ask, node, until, until_joined
+from surface.processes import NOWHERE, alive, ask, get, node, until, until_joined
 from surface.releases import RECORD, STORED
 
 pytestmark = pytest.mark.integration
@@ -80,7 +79,7 @@ def test_a_released_node_and_todays_form_one_cluster(today, released, files):
 def test_a_released_node_and_todays_prefetch_what_is_popular_at_the_other(released, origin_url):
     def is_prefetched(path, busy, cold):
         for client in (1, 2, 3):  # fewer make nothing popular
-            get(urlsplit(busy.public).port, path, f"127.0.0.{client}")
+            get(busy.public, path, f"127.0.0.{client}")
         trends = ask(cold.admin, "/v1/prewarm").json["trending"]
         return any(trend["path"] == path and trend["held"] for trend in trends)
 

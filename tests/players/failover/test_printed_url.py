@@ -88,9 +88,18 @@ async def test_hls_js_plays_again_after_the_host_of_the_printed_url_is_lost(tmp_
                 "/v1/steering/" in request.url and request.status == 200 for request in viewer.requests
             )
 
-        # The worst moment: the player has just been told to stay.
+        def has_just_got_a_segment():
+            latest = next(request for request in reversed(viewer.requests) if request.is_video)
+            return (
+                all(request.outcome for request in viewer.requests)
+                and time.monotonic() < latest.ended_at + 0.3
+            )
+
+        # The player has just been told to stay. No segment is on its way: hls.js would wait 20 s for the rest of that,
+        # whatever it is told.
         before = manifests()
         await until(lambda: manifests() > before)
+        await until(has_just_got_a_segment)
         cut_at = time.monotonic()
         await centre.cut_power(lost)
         await asyncio.sleep(0.1)  # what is on its way still arrives
