@@ -137,9 +137,8 @@ def status(admin: str, output: str) -> None:
         f"{data['safe_load']:.0%} of {format_count(data['capacity'])}; "
         f"this node's clock differs by {round(-1000 * data['clock_ahead_s']):+d} ms from the cluster's"
     )
-    click.echo(f"bandwidth: {data['bandwidth']['text']}")
-    if advice := data["bandwidth"]["advice"]:
-        click.echo(advice)
+    if bandwidth := data.get("bandwidth"):  # a node that is not yet updated has none
+        click.echo(f"bandwidth: {bandwidth['text']}\n{bandwidth['advice']}".rstrip())
     if not data["events"]:
         click.echo("no planned events")
     for event in data["events"]:

@@ -42,7 +42,7 @@ class ClusterSummary:
     streams: int
     capacity: int  # of the nodes that are alive
     mbps: float
-    bandwidth: str  # the limits of the nodes, in words
+    bandwidth: str  # the limits of the nodes, in words; empty if a node that is not yet updated answers
     rps: int
     hit_ratio: float | None  # of the answering node, recently; None before its first request
     mode: str
@@ -98,7 +98,7 @@ def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: flo
         streams=totals["streams"],
         capacity=sum(load["capacity"] for load in alive),
         mbps=totals["mbps"],
-        bandwidth=view["bandwidth"]["text"],
+        bandwidth=view.get("bandwidth", {}).get("text", ""),
         rps=totals["rps"],
         hit_ratio=hit_ratio,
         mode=monsoon["mode"],

@@ -121,7 +121,7 @@ def _header(
         lines.append(_line(shortage_line(head.shortages)))
     elif head.mode != "clear":
         lines.append(_line(Text(f"{head.mode}, level {head.level}: {printable(head.reason)}", "magenta")))
-    if text_lines > 1:  # there is room
+    if head.bandwidth and text_lines > 1:  # there is room
         lines.append(_line(Text("Bandwidth".ljust(NAME_WIDTH) + printable(head.bandwidth))))
     if outage:
         lines.append(_line(Text(_describe_outage(outage), "bold white on red")))

@@ -10,7 +10,7 @@ import pytest
 
 from surface.changes import REMOVED_SETTINGS
 from surface.orders import order
-from surface.processes import NOWHERE, alive, ask, get, node, until, until_joined
+from surface.processes import NOWHERE, alive, ask, get, node, run, until, until_joined
 from surface.releases import RECORD, STORED
 
 pytestmark = pytest.mark.integration
@@ -74,6 +74,13 @@ def test_a_released_node_and_todays_form_one_cluster(today, released, files):
         assert _names(today.admin) == ["released", "stored"]
         until(lambda: "third" not in _names(old.admin), "the released node keeps the member")
         assert _names(today.admin) == ["released", "stored"]
+
+
+@pytest.mark.parametrize("command", [("top", "--once"), ("schedule", "status")])
+def test_todays_commands_work_with_a_released_node(released, origin_url, command):
+    with node("released", "--cache-origin", origin_url, code=released) as old:
+        done = run(*command, "--admin", f"http://127.0.0.1:{old.admin}")
+    assert (done.returncode, done.stderr) == (0, "")
 
 
 def test_a_released_node_and_todays_prefetch_what_is_popular_at_the_other(released, origin_url):
