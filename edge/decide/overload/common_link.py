@@ -15,7 +15,7 @@ from edge.state.view import ClusterView, NodeView
 
 
 class LearnedLimit(Struct, frozen=True):
-    """What a node tells the cluster, and stores."""
+    """The limit that a node reports to the cluster, and stores."""
 
     node: str
     kbps: Count  # its own part; 0: it has found that a limit is gone
@@ -38,15 +38,15 @@ def count_serving(others: Iterable[NodeView]) -> int:
 
 
 def stored_kbps(limits: Mapping[str, LearnedLimit], name: str, others: Sequence[NodeView]) -> int:
-    """The learned limit of a node, from what it and its `neighbours` have told; 0 if there is none.
+    """The learned limit of a node, from its own report and those of its `neighbours`; 0 if there is none.
 
     A common limit also holds for nodes that have learned nothing themselves. While nodes are missing, the others have
     their parts. But further nodes make no part smaller, because each machine may have a limit of its own. A limit that
     is too high costs no more than none, and is soon corrected.
     """
     own = limits.get(name)
-    told = [own, *(limits.get(node.name) for node in others)]
-    found = [limit for limit in told if limit and limit.kbps]
+    reported = [own, *(limits.get(node.name) for node in others)]
+    found = [limit for limit in reported if limit and limit.kbps]
     is_common = found and 2 * len(found) >= max(limit.nodes for limit in found)
     if not is_common:
         return own.kbps if own else 0

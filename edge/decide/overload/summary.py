@@ -1,4 +1,4 @@
-"""What operators are told about the bandwidth of the nodes."""
+"""The bandwidth limits of the nodes in words, for `edge top`, `edge schedule` and `edge doctor`."""
 
 from collections import defaultdict
 from typing import NamedTuple

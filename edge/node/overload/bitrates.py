@@ -1,7 +1,7 @@
 """Asks other nodes for the bitrates of streams whose sessions have begun there.
 
-Bitrates stand in a multivariant playlist or an MPD. A viewer who is routed or steered to this node has got that from
-another one. Without them, this node could neither tell how many viewers fit, nor pace their segments.
+A multivariant playlist or an MPD lists the bitrates. A viewer who is routed or steered here got that file from another
+node. Without the bitrates, this node could neither tell how many viewers fit, nor pace their segments.
 """
 
 import asyncio
@@ -80,7 +80,7 @@ class BitrateFinder:
         if not known:
             return
         answer = sorted(known, key=lambda answer: answer.range_kbps)[(len(known) - 1) // 2]  # the median
-        self.overload.session_bitrates.add_told(stream, answer.range_kbps, math.ceil(viewers), now)
+        self.overload.session_bitrates.add_remote(stream, answer.range_kbps, math.ceil(viewers), now)
         for target, ladder in answer.ladders.items():
             self.overload.ladders.learn(target, ladder)
 

@@ -37,8 +37,8 @@ class SessionBitrates:
             self._starts.popitem(last=False)
         return start
 
-    def add_told(self, stream: str, range_kbps: tuple[int, int], sessions: int, now: float) -> None:
-        """Note what another node has told about some sessions of a stream. They take the place of one client."""
+    def add_remote(self, stream: str, range_kbps: tuple[int, int], sessions: int, now: float) -> None:
+        """Note sessions that began at another node. They share one entry, under the name of their stream."""
         self.add(stream, range_kbps, now).sessions = sessions
 
     def targets(self, since: float) -> list[str]:
