@@ -264,6 +264,27 @@ async def test_full_node_keeps_new_viewers_for_its_zone_only_behind_a_proxy(star
         assert (answer.status, answer.headers.get("Location", "").partition("?")[0]) == expected, entry
 
 
+@pytest.mark.parametrize("form", ["hls", "dash"])
+async def test_players_who_leave_an_overloaded_zone_belong_to_the_next_one(start, get, form):
+    pune, delhi = await start("pune", node__capacity="4"), await start("delhi")
+    paths = [f"/v1/steering/{form}/pune/{number}" for number in range(16)]
+
+    async def moved():
+        for viewer in range(10):
+            await get(pune.url + SEGMENT, f"viewer-{viewer}")
+        manifests = [orjson.loads((await get(pune.url + path)).body) for path in paths]
+        found = {
+            number: manifest["RELOAD-URI"]
+            for number, manifest in enumerate(manifests)
+            if manifest["PATHWAY-PRIORITY"][0] == address_name(delhi.url)
+        }
+        return len(found) == 8 and found
+
+    for number, uri in (await until(moved)).items():
+        assert uri == f"{delhi.url}/v1/steering/{form}/delhi/{number}"
+        assert orjson.loads((await get(uri)).body)["PATHWAY-PRIORITY"][0] == address_name(delhi.url)
+
+
 async def test_steering_pathways_are_zone_addresses(start, get, running):
     pune = await start("pune", 2, steering__enabled="true")
     delhi = await start("delhi", steering__enabled="true")

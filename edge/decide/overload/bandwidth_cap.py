@@ -100,11 +100,6 @@ class BandwidthCap:
         """Whether viewers want about as much as the limit, or more."""
         return self.limit_kbps > 0 and self.load >= _FULL
 
-    @property
-    def is_far_too_full(self) -> bool:
-        """Whether they want so much more that most of them have to step down."""
-        return self.limit_kbps > 0 and self.load >= _STEP * self._config.load_full
-
     def set_limit(self, known: Bandwidth) -> None:
         """Use a bandwidth that the node has found out itself."""
         self.limit_kbps = known.kbps

@@ -22,6 +22,7 @@ from edge.state.view import ClusterView, NodeView
 WANTED_KBPS = math.inf
 LOWEST_KBPS = 0.0
 _UNEVEN = 1.15  # a zone keeps its viewers until it is so much fuller than the mean
+_UNKNOWN = 2  # see `fair_kbps`
 _STEP = 1.03  # between two fair shares, since each needs new routing tables
 # Viewers of other zones get only these parts of a node's room, and of `capacity_max`. The rest is for its own zone.
 _OVERFLOW_ROOM = 0.9
@@ -77,16 +78,18 @@ def serving_loads(view: ClusterView) -> list[Load]:
 def fair_kbps(loads: Iterable[Load]) -> float:
     """The fair share: the bandwidth of the nodes over their viewers and one more, divided by `_UNEVEN`.
 
-    A node that is full at any bitrate does not count, however much bandwidth it has left. While a node with room
-    knows no limit of its bandwidth, viewers can have there what they want.
+    A node that is full at any bitrate does not count, however much bandwidth it has left. One that knows no limit
+    counts with twice the highest limit of the others, or twice what it sends if that is more. So it gets a crowd step
+    by step.
     """
     with_room = [load for load in loads if load.streams < _OVERFLOW_MAX * load.viewers_max]
     if not with_room:
         return LOWEST_KBPS
-    if not all(load.bandwidth_kbps for load in with_room):
+    if not (highest_kbps := max(load.bandwidth_kbps for load in with_room)):
         return WANTED_KBPS
     viewers = sum(load.streams for load in with_room) + 1
-    kbps = sum(load.bandwidth_kbps for load in with_room) / viewers / _UNEVEN
+    total_kbps = sum(load.bandwidth_kbps or _UNKNOWN * max(highest_kbps, load.kbps) for load in with_room)
+    kbps = total_kbps / viewers / _UNEVEN
     return _STEP ** math.floor(math.log(kbps, _STEP))  # rounded down to a power of `_STEP`
 
 

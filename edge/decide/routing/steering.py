@@ -9,6 +9,7 @@ answer names it.
 
 Nodes with the same zone address count as one node, whose name is made from the address. It keeps the shards of its own
 zone when it is full, because routing sends the new viewers elsewhere. It hands some over only when it is overloaded.
+Their players then belong to the other zone. If they came back as the load falls, they would overload it again.
 
 A zone address is one URL for several nodes of a zone. A pathway is the standards' word for a source that a player can
 choose. A last resort is a node that is so degraded that it gets viewers only if no other node can take them.
@@ -77,6 +78,7 @@ class SteeringAnswer:
     reason: str  # why the order last changed
     skipped: SkippedNodes = _NONE_SKIPPED
     distances: tuple[tuple[str, int], ...] = ()  # by zone: logarithm of the round-trip time
+    new_zone: str = ""  # to which the players belong from now on, since their zone address is overloaded
 
     @property
     def nodes(self) -> tuple[str, ...]:
@@ -213,9 +215,15 @@ class SteeringTable:
         if not order:
             return None
         pathways = tuple(Pathway(node.name, node.member.viewer_url) for node in _in_two_zones(order, count))
+        is_handed_over = not near and far and any(node.member.zone_url for node in skipped.full)
         skipped.full += skipped_elsewhere.full
         answer = SteeringAnswer(
-            pathways, self.ttl_s(shard), "", skipped.names(), tuple(sorted(distances.items()))
+            pathways,
+            self.ttl_s(shard),
+            "",
+            skipped.names(),
+            tuple(sorted(distances.items())),
+            new_zone=far[0].member.zone if is_handed_over else "",
         )
         if previous and previous.nodes == answer.nodes:
             return replace(answer, reason=previous.reason)
@@ -303,7 +311,9 @@ class SteeringTable:
         name = loaded.node.name
         if name in did_before:
             return loaded.load >= load_max * (1 - self._policy.hysteresis)
-        return loaded.load > load_max and hash_fraction(f"{shard.number} {name}") < 1 - load_max / loaded.load
+        # The shards are spaced evenly, since a hash of so few would often miss that share by far.
+        position = (hash_fraction(name) + shard.number / self._policy.shards) % 1
+        return loaded.load > load_max and position < 1 - load_max / loaded.load
 
     def _in_other_region(self, zone: str, other: str) -> bool:
         region = self._regions.get(zone, "")

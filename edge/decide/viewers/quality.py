@@ -15,7 +15,7 @@ from msgspec.structs import replace
 from edge.model import PlaceQuality, Quality
 from edge.state.places import ZoneIsp
 from edge.state.reports import Report
-from edge.state.view import ClusterView
+from edge.state.view import ClusterView, NodeView
 
 FRESH_S = 30.0  # older reports do not count; nodes send one at least every 10 s
 SETTLE_S = 15.0  # minimum time between two cuts: players follow after some seconds, and old stalls must fade
@@ -23,6 +23,7 @@ HEADROOM = 0.8  # the peak bitrate of a rendition may be at most this share of t
 AMPLE = 3.0  # throughput over the bitrate, at or above which stalls have another cause, such as a lost node
 STALLED_SHARE_MIN = 0.25  # of all viewers of a place; fewer may have bad links of their own
 NO_CAP = 0
+_OVERLOADED = 1.5  # load of a link from which most viewers have to step down
 _STEP_MIN = 1.25  # between two caps; bitrates that are closer count as one
 _UNLIMITED = float("inf")  # `NO_CAP` for sorting, where it must come after every cap
 
@@ -138,28 +139,21 @@ class CapAgreement:
         self.proposals: dict[ZoneIsp, CapProposal] = {}  # of this node
         self.agreed: dict[ZoneIsp, AgreedCap] = {}  # the caps in effect, as of the last `apply_agreed`
 
-    def propose(
-        self,
-        own: Quality,
-        view: ClusterView,
-        now: float,
-        moved: Container[ZoneIsp] = (),
-        *,
-        is_overloaded: bool = False,
-    ) -> Quality:
+    def propose(self, own: Quality, view: ClusterView, now: float, moved: Container[ZoneIsp] = ()) -> Quality:
         """Update the proposals, and return this node's statistics `own` with them, to be sent to the cluster.
 
-        The places in `moved` get no cap, which would hide whether their reroute helps. Nor does any place while the
-        node `is_overloaded`: its own cap answers those stalls, and ends as soon as the crowd has gone.
+        The places in `moved` get no cap, which would hide whether their reroute helps. Nor does a place whose zone
+        or this node lacks bandwidth: the nodes' own caps answer those stalls, and spare the viewers who have moved.
         """
         self.stats = place_stats(view, now)
         previous, self.proposals = self.proposals, {}
+        overloaded = _overloaded_zones(view)
         for report in own:
             place = (report.zone, report.isp)
             if place in moved:
                 proposal = CapProposal(reason="viewers are rerouted instead")
-            elif is_overloaded:
-                proposal = CapProposal(reason="this node lacks bandwidth, which explains stalls")
+            elif report.zone in overloaded or (view.me and _is_overloaded(view.me)):
+                proposal = CapProposal(reason="a lack of bandwidth explains the stalls")
             else:
                 before = previous.get(place, CapProposal())
                 proposal = propose(before, self.stats.get(place), self.policy, now)
@@ -188,6 +182,16 @@ class CapAgreement:
         if proposal and proposal.cap_kbps == (cap.kbps or NO_CAP):
             return proposal.reason
         return "agreed by other nodes"
+
+
+def _is_overloaded(node: NodeView) -> bool:
+    return node.load is not None and node.load.value.bandwidth_kbps > 0 and node.ratio >= _OVERLOADED
+
+
+def _overloaded_zones(view: ClusterView) -> set[str]:
+    """The zones in which most nodes lack bandwidth."""
+    overloaded = Counter(node.member.zone for node in view.alive if _is_overloaded(node))
+    return set(overloaded - Counter(node.member.zone for node in view.alive if not _is_overloaded(node)))
 
 
 def _fresh_reports(view: ClusterView, now: float) -> Iterable[Report[Quality]]:

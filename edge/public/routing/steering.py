@@ -115,8 +115,10 @@ class SteeringApi:
             return self._refuse("nobody")
         self.manifests[manifest_id.format] += 1
         is_rerouted = reroute is not None and reroute.bad_zone == shard.zone and not manifest_id.is_start
-        # Rerouted players request the next manifest where they play, and so avoid the bad path.
-        reload_uri = self._reload_uri(manifest_id, steering, moves=is_rerouted or manifest_id.is_start)
+        # Players who move request the next manifest where they play, and so avoid a bad or full path.
+        moves = is_rerouted or manifest_id.is_start or steering.new_zone != ""
+        next_shard = Shard(steering.new_zone or shard.zone, shard.number)
+        reload_uri = self._reload_uri(ManifestId(manifest_id.format, next_shard), steering, moves=moves)
         order = steering.starting_at(self._zone_url()) if manifest_id.is_start else steering
         cdns = tuple(fallback.ident for fallback in self._fallbacks(shard))
         content = manifest(order, reload_uri, cdns, with_ports=manifest_id.format == "dash")
@@ -219,7 +221,7 @@ class SteeringApi:
         if (order := self.shards.order(Shard(zone, shard.number))) is None:
             return None
         reason = f"rerouted to {target.name}; {order.reason}" if target else order.reason
-        return replace(order, ttl_s=reroute.ttl_s(order.ttl_s), reason=reason)
+        return replace(order, ttl_s=reroute.ttl_s(order.ttl_s), reason=reason, new_zone="")
 
     def _server_uri(self, manifest_id: ManifestId, steering: SteeringAnswer, *, is_detached: bool) -> str:
         """The URL at which a player gets its first manifest; only a path if the playlist's own server will do.
@@ -265,7 +267,7 @@ class SteeringApi:
         url = node.member.viewer_url if node and node.takes_viewers and not moves else preferred
         if url == preferred and others and not (moves or self._zone_url() or is_local(url)):
             url = others[:2][-1]  # not the second, at which the players will play next
-        return (self._server or url) + manifest_id._replace(is_start=False).path
+        return (self._server or url) + manifest_id.path
 
     def _clone_bases(self, pathways: tuple[Pathway, ...]) -> tuple[Pathway, ...]:
         """The pathways that players copy, with another host, to reach nodes that their playlist does not list.

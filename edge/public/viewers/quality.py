@@ -122,11 +122,7 @@ class QualityMonitor:
         measured = tuple(replace(place, elsewhere=elsewhere) for place in self.meter.summary(now))
         if measured and not self.config.ladder_kbps:
             agreement.policy = dataclasses.replace(agreement.policy, ladder_kbps=self._streams_kbps())
-        moved = moved_places(self.reroutes)
-        is_overloaded = self.overload.judge.bandwidth.is_far_too_full
-        with_proposals = agreement.propose(
-            measured, self.node.view(), now, moved, is_overloaded=is_overloaded
-        )
+        with_proposals = agreement.propose(measured, self.node.view(), now, moved_places(self.reroutes))
         self.node.set_quality(with_proposals, now)
         for (zone, isp), kbps, reason in agreement.apply_agreed(self.node.view(), now):
             self.changes += 1

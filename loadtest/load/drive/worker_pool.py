@@ -23,7 +23,7 @@ class WorkerPool:
 
     def __init__(self, settings: Sequence[WorkerSettings], on_second: Callable[[SecondCounts], None]) -> None:
         self._on_second = on_second
-        self._seconds = max(one.demand.seconds for one in settings)
+        self._seconds: float = max(one.demand.seconds for one in settings)  # until the run ends
         self._results: dict[Connection, WorkerResult] = {}
         self._ready = 0
         loop, context = asyncio.get_running_loop(), multiprocessing.get_context("spawn")
@@ -49,6 +49,7 @@ class WorkerPool:
 
     def start(self, in_s: float) -> None:
         """Let all workers begin at the same moment, so many seconds from now."""
+        self._seconds += in_s
         for pipe in self._pipes:
             pipe.send(time.time() + in_s)
 

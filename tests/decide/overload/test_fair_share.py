@@ -87,7 +87,17 @@ def test_a_crowd_moves_to_nodes_that_know_no_limit():
         "chennai": load(10, 0, bandwidth_kbps=0),
         "delhi": load(10, 0, bandwidth_kbps=0),
     }
-    assert fair_kbps(loads.values()) == WANTED_KBPS
     table = SteeringTable(cluster(**loads), SteeringPolicy(shards=64))
     moved_to = Counter(table.steer(Shard("mumbai", number)).nodes[0] for number in range(64))
     assert moved_to == {"chennai": pytest.approx(32, abs=8), "delhi": pytest.approx(32, abs=8)}
+
+
+def test_a_node_that_knows_no_limit_gets_a_crowd_step_by_step():
+    def unknown(viewers, kbps):
+        return Load(viewers, kbps, 0, 10_000, 100, 0)
+
+    assert fair_kbps([unknown(500, 0), unknown(0, 0)]) == WANTED_KBPS
+    assert fair_kbps([load(600), unknown(0, 0)]) == pytest.approx(1500 / 1.15, rel=0.04)
+    # If its viewers get the 3,000 kbit/s that they want, it has room for more. If they get 750, it has none.
+    assert fair_kbps([load(200), unknown(400, 1_200_000)]) > 3000
+    assert fair_kbps([load(200), unknown(400, 300_000)]) == pytest.approx(1500 / 1.15, rel=0.04)

@@ -96,6 +96,23 @@ def test_zone_keeps_its_shards_when_it_is_full_and_hands_some_over_when_it_is_ov
     assert set(firsts(at(1000, overloaded))) == {"pune.example"}
 
 
+@pytest.mark.parametrize(("streams", "shards"), [(1200, 0), (2500, 8), (5000, 12)])
+def test_an_overloaded_zone_gives_away_its_excess_for_good(streams, shards):
+    answers = orders(node("pune-0", streams), node("delhi-0"))
+    assert [answer.new_zone for answer in answers].count("delhi") == shards
+    assert all((answer.new_zone == "delhi") == (answer.nodes[0] == "delhi.example") for answer in answers)
+
+
+@pytest.mark.parametrize(
+    ("pune", "delhi_streams"),
+    [({"status": Status.UNREACHABLE}, 0), ({"level": 4}, 0), ({"streams": 5000}, 1000)],
+)
+def test_players_stay_with_a_zone_that_is_down_or_has_nowhere_to_send_them(pune, delhi_streams):
+    assert {answer.new_zone for answer in orders(node("delhi-0", delhi_streams), node("pune-0", **pune))} == {
+        ""
+    }
+
+
 def test_zones_with_one_address_are_one_pathway():
     other = views.node("delhi-0", zone="delhi", tags={ZONE_URL_TAG: "https://pune.example"})
     assert orders(node("pune-0"), other)[0].nodes == ("pune.example",)

@@ -3,6 +3,7 @@ from dataclasses import replace
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec import structs
 
 from decide.views import node, view
 from edge.decide.viewers.quality import (
@@ -18,7 +19,7 @@ from edge.decide.viewers.quality import (
     place_stats,
     propose,
 )
-from edge.model import PlaceHealth, PlaceQuality, Status, ViewerHealth
+from edge.model import Load, PlaceHealth, PlaceQuality, Status, ViewerHealth
 from edge.state.reports import Report
 
 LADDER = (300, 700, 1500, 3000, 6000, 16000)
@@ -135,7 +136,31 @@ def test_a_place_whose_viewers_are_rerouted_gets_no_cap():
     assert caps.propose(own, cluster(own), 1.0)[0].cap_kbps == 1500
     assert caps.propose(own, cluster(own), 2.0, {("mumbai", "")})[0].cap_kbps == NO_CAP
     assert caps.propose(own, cluster(own), 3.0)[0].cap_kbps == 1500
-    assert caps.propose(own, cluster(own), 4.0, is_overloaded=True)[0].cap_kbps == NO_CAP
+
+
+@pytest.mark.parametrize(
+    ("viewers", "bandwidth_kbps", "cap_kbps"),
+    [
+        pytest.param((0, 200, 200), 100_000, NO_CAP, id="the viewers have come from an overloaded zone"),
+        pytest.param((200, 0, 0), 100_000, NO_CAP, id="this node is overloaded"),
+        pytest.param((0, 200, 0), 100_000, 1500, id="only one node of the zone says so"),
+        pytest.param((120, 120, 120), 100_000, 1500, id="all are merely full"),
+        pytest.param((200, 200, 200), 0, 1500, id="no bandwidth is known"),
+    ],
+)
+def test_a_lack_of_bandwidth_explains_stalls(viewers, bandwidth_kbps, cap_kbps):
+    own = (place(stalls=100),)
+    nodes = (
+        replace(
+            one,
+            member=structs.replace(one.member, zone=zone),
+            load=Report(1, Load(count, 0, 0, 100, 100, 0, bandwidth_kbps=bandwidth_kbps), 0.0),
+        )
+        for one, zone, count in zip(
+            cluster(own, own, own).nodes, ("pune", "mumbai", "mumbai"), viewers, strict=True
+        )
+    )
+    assert CapAgreement(POLICY).propose(own, view(*nodes), 1.0)[0].cap_kbps == cap_kbps
 
 
 def test_removed_cap_is_not_explained_with_the_reason_for_the_cap():
