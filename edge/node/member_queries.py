@@ -5,6 +5,7 @@ The cluster's keys authenticate each question and its answer.
 
 import asyncio
 import logging
+import random
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 
@@ -24,6 +25,8 @@ from edge.wire.peer_auth import HEADER
 log = logging.getLogger(__name__)
 
 _AT_ONCE = 32
+_SOME_MAX = 8
+_SOME_ANSWER_S = 1.5
 _SILENT_MAX = 1024
 _CONNECT_S = 1.0
 _IDLE_S = 5.0  # of a connection; longer than from one census to the next
@@ -90,6 +93,12 @@ class MemberQueries:
 
         await asyncio.gather(*map(ask_one, members))
         return answers
+
+    async def ask_some[Answer](self, question: str, argument: str, kind: type[Answer]) -> list[Answer]:
+        """The answers of a few random members that serve viewers."""
+        serving = list(filter(is_serving, self.others()))
+        asked = random.sample(serving, min(len(serving), _SOME_MAX))
+        return list((await self.ask(asked, question, argument, kind, _SOME_ANSWER_S)).values())
 
     async def answer(self, request: Request) -> Response:
         """The response to another node's request below `QUESTION_PREFIX`."""

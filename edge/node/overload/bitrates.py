@@ -6,7 +6,6 @@ node. Without the bitrates, this node could neither tell how many viewers fit, n
 
 import asyncio
 import math
-import random
 import time
 from collections import Counter
 from dataclasses import dataclass
@@ -17,7 +16,7 @@ from msgspec import Meta, Struct
 
 from edge.cache.base import NodeCache
 from edge.http.keys import path_of
-from edge.node.member_queries import MemberQueries, is_serving
+from edge.node.member_queries import MemberQueries
 from edge.node.viewers.census import CensusTaker
 from edge.public.overload.ladders import Ladder
 from edge.public.overload.protection import Overload
@@ -27,8 +26,6 @@ from edge.state.viewers.usage import OTHER
 
 _QUESTION = "bitrates"
 _EVERY_S = 0.5
-_ANSWER_S = 1.5
-_ASKED_MAX = 8  # nodes
 _KNOWN_S = 60.0  # after which the encoder may have other bitrates
 _RETRY_S = 10.0  # some streams have only one rendition, so nobody ever knows theirs
 _STREAMS_MAX = 1024
@@ -71,10 +68,8 @@ class BitrateFinder:
                 await self._ask(*max(unknown))
 
     async def _ask(self, viewers: float, stream: str) -> None:
-        others = [node for node in self.queries.others() if is_serving(node)]
-        asked = random.sample(others, min(len(others), _ASKED_MAX))
-        answers = await self.queries.ask(asked, _QUESTION, quote(stream), _Answer, _ANSWER_S)
-        known = [answer for answer in answers.values() if all(answer.range_kbps)]
+        answers = await self.queries.ask_some(_QUESTION, quote(stream), _Answer)
+        known = [answer for answer in answers if all(answer.range_kbps)]
         now = time.monotonic()
         self._due_at.put(stream, now + (_KNOWN_S if known else _RETRY_S))
         if not known:

@@ -6,7 +6,6 @@ A track is a rendition of a stream. A `TrackLink` says to which stream an object
 """
 
 import asyncio
-import random
 import time
 from collections.abc import Sequence
 
@@ -18,8 +17,6 @@ from edge.state.view import NodeView
 
 _QUESTION = "tracks"
 _CHECK_EVERY_S = 0.25
-_ANSWER_S = 1.5
-_ASKED_MAX = 8  # nodes
 # Some objects belong to no stream, so the questions may never end.
 _ROUNDS_PER_S = 0.1
 _ROUNDS_AT_ONCE = 16
@@ -55,12 +52,7 @@ class UnknownTracks:
 
     async def _ask(self, paths: Sequence[str]) -> None:
         """Learn the streams of some paths, or of `_LATEST_TRACKS`, from a few random nodes."""
-        others = self._others()
-        asked = random.sample(others, min(len(others), _ASKED_MAX))
-        answers = await self._queries.ask(
-            asked, _QUESTION, _SEPARATOR.join(paths), dict[str, TrackLink], _ANSWER_S
-        )
-        for links in answers.values():
+        for links in await self._queries.ask_some(_QUESTION, _SEPARATOR.join(paths), dict[str, TrackLink]):
             self._cache.add_links(links)
 
     async def _answer(self, paths: str) -> dict[str, TrackLink]:

@@ -118,6 +118,18 @@ async def test_a_run_has_its_whole_length_after_a_wait_for_other_machines():
     assert report["seconds"] == 2
 
 
+@pytest.mark.nightly
+@pytest.mark.integration
+async def test_the_time_until_a_late_start_does_not_count_as_a_delay_of_the_workers(monkeypatch):
+    class LateStart:
+        async def begin(self):
+            return Start(4.0, time.time() + 4)
+
+    monkeypatch.setattr("loadtest.load.drive.worker_pool._LATE_S", 3.0)
+    setting = Setting(scenario=steady(1, 2, 0), urls=("http://127.0.0.1:9",), viewers=1, workers=1)
+    assert (await drive(setting, lambda *_: None, LateStart()))["seconds"] == 2
+
+
 def test_no_fault_is_caused_in_a_running_cluster():
     faults = load("toss-to-toss").fault
     assert list(skipped_faults(faults, None)) == list(range(len(faults)))
