@@ -5,14 +5,18 @@ processes that serve viewers are to their limits, mainly of processor time.
 """
 
 import asyncio
+import math
 import os
 import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
+from msgspec.structs import replace
+
 from edge.cache.base import NodeCache
 from edge.decide.overload.judge import Strain
 from edge.gossip import GossipNode
+from edge.model import Load
 from edge.net.lag import LagMeter
 from edge.net.machine import cores_limit
 from edge.net.processor import ProcessorMeter, read_processes
@@ -22,6 +26,8 @@ from edge.public.port.front import FrontCache
 
 PUBLISH_EVERY_S = 0.1  # the gossip core sends the load only if it has changed
 MEASURE_EVERY_S = 1.0
+# Each segment changes the rates of a small audience. If that counted as news, gossip would never slow down.
+_RATES_EVERY_S = 1.0
 
 
 @dataclass(kw_only=True)
@@ -40,6 +46,8 @@ class LoadPublisher:
     draining: bool = False  # True: other nodes send no viewers here
     _processor: ProcessorMeter = field(default_factory=ProcessorMeter)
     _cores: float = field(default_factory=cores_limit)
+    _published: Load = field(default_factory=lambda: Load(0, 0, 0, 0, 0, 0))
+    _published_at: float = -math.inf
 
     async def run(self) -> None:
         """Publish every `PUBLISH_EVERY_S` until cancelled."""
@@ -75,6 +83,10 @@ class LoadPublisher:
             is_draining=self.draining or not self.has_started() or bool(self.front and self.front.trouble),
         )
         self.overload.warn_if_full()
-        self.node.update_load(load, now)
+        with_last_rates = replace(load, kbps=self._published.kbps, rps=self._published.rps)
+        if with_last_rates != self._published or now >= self._published_at + _RATES_EVERY_S:
+            self._published = load
+            self._published_at = now
+        self.node.update_load(self._published, now)
         self.node.set_popularity(traffic.top(now), now, traffic.demand(now))
         self.pump()
