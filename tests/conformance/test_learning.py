@@ -25,12 +25,12 @@ class MockLink:
     """Stands for a link between a proxy and the viewers. Packets wait in one queue."""
 
     def __init__(self, kbps):
-        self._kbps = kbps
+        self.kbps = kbps
         self._free_at = 0.0
 
     async def carry(self, size_bytes):
         now = time.monotonic()
-        self._free_at = max(now, self._free_at) + 8 * size_bytes / 0.93 / 1000 / self._kbps
+        self._free_at = max(now, self._free_at) + 8 * size_bytes / 0.93 / 1000 / self.kbps
         await asyncio.sleep(self._free_at - now + 0.02)
 
 
@@ -82,7 +82,7 @@ async def crowd(http, url, link_kbps, address="198.18.{}.1", viewers=45):
     link = MockLink(link_kbps)
     task = asyncio.create_task(arrive())
     try:
-        yield
+        yield link
     finally:
         assert not task.done() or task.result()
         await cancel_and_wait(task)
@@ -97,6 +97,15 @@ async def test_a_node_learns_the_link_behind_its_proxy(subject, http):
     async with crowd(http, subject.url, LINK_KBPS):
         await until(lambda: load_of(subject.node).bandwidth_is == "learned", 40)
     assert load_of(subject.node).bandwidth_kbps == pytest.approx(LINK_KBPS, rel=0.15)
+
+
+@pytest.mark.nightly
+async def test_a_limit_is_forgotten_when_the_link_is_widened(running, http):
+    node = await running.start("pune", **BEHIND_PROXY)
+    async with crowd(http, node.member.public, LINK_KBPS) as link:
+        await until(lambda: load_of(node).bandwidth_is == "learned", 40)
+        link.kbps = math.inf
+        await until(lambda: load_of(node).bandwidth_is == "unknown", 60)
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ In a node's `Load`, the field `streams` is its number of viewers.
 """
 
 import math
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Iterable
 from dataclasses import replace
 from typing import NamedTuple
@@ -22,6 +22,7 @@ from edge.state.view import ClusterView, NodeView
 WANTED_KBPS = math.inf
 LOWEST_KBPS = 0.0
 _UNEVEN = 1.15  # a zone keeps its viewers until it is so much fuller than the mean
+_LACKING = 1.5  # load of a link from which most viewers have to step down
 _UNKNOWN = 2  # see `fair_kbps`
 _STEP = 1.03  # between two fair shares, since each needs new routing tables
 # Viewers of other zones get only these parts of a node's room, and of `capacity_max`. The rest is for its own zone.
@@ -73,6 +74,17 @@ def serving_loads(view: ClusterView) -> list[Load]:
         for node in view.nodes
         if node.load and node.takes_viewers and not is_last_resort(node)
     ]
+
+
+def lacks_bandwidth(node: NodeView) -> bool:
+    """Whether a node's link is so full that it explains why viewers stall or slow down."""
+    return node.load is not None and node.load.value.bandwidth_kbps > 0 and node.ratio >= _LACKING
+
+
+def zones_lacking_bandwidth(view: ClusterView) -> set[str]:
+    """The zones in which most nodes do, so that one false report changes nothing."""
+    lacking = Counter(node.member.zone for node in view.alive if lacks_bandwidth(node))
+    return set(lacking - Counter(node.member.zone for node in view.alive if not lacks_bandwidth(node)))
 
 
 def fair_kbps(loads: Iterable[Load]) -> float:

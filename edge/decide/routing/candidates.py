@@ -25,7 +25,7 @@ from typing import NamedTuple
 from zlib import crc32
 
 from edge.decide.overload.thresholds import RESTRICTED_LEVEL, RESTRICTED_LOAD
-from edge.decide.rendezvous import MASK, multiplier
+from edge.decide.rendezvous import MASK, hash64, multiplier
 from edge.decide.routing.query import (
     BUSY_MARGIN,
     BUSY_PICKS,
@@ -84,6 +84,7 @@ class Candidates:
         self._viewers = [0.0] * len(layout.zones)
         self._capacity = [0.0] * len(layout.zones)
         self._pending: dict[int, int] = {}  # by index of the node: viewers who are on their way there
+        self._with_bandwidth = set[int]()  # the nodes that know theirs
         for index, node in enumerate(nodes):
             if node is not None:
                 self._add_node(index, node)
@@ -103,6 +104,8 @@ class Candidates:
         self._load_per_viewer[index] = 1 / capacity
         if load.level >= RESTRICTED_LEVEL:
             self.new_viewer_limits[index] = RESTRICTED_LOAD
+        if load.bandwidth_kbps:
+            self._with_bandwidth.add(index)
         self._viewers[zone] += viewers
         self._capacity[zone] += capacity
 
@@ -168,8 +171,25 @@ class Candidates:
                 if is_busy and (choice := self._choose_evenly(tier, group, query, new, mean_load)):
                     return choice
                 if choice := self._choose(tier, group, query, new, limit):
-                    return choice
+                    return self._spread_overflow(choice, query, new)
         return None
+
+    def _spread_overflow(self, choice: Choice, query: RouteQuery, new: bool) -> Choice:
+        """Let equally near zones share a crowd if bandwidth is short, and the chosen node does not know its own.
+
+        Such a node looks empty until its link is full, so it would get the whole crowd.
+        """
+        is_unknown = self._with_bandwidth and choice.node not in self._with_bandwidth
+        if not (is_unknown and query.viewer and choice.tier.far and len(choice.tier.zones) > 1):
+            return choice
+        limit = self.policy.full_load
+        order = self.layout.order(choice.group, query.path)
+        with_room = [node for node in order if self.loads[node] < limit and self._accepts(node, new)]
+        node = with_room[hash64(query.viewer) % len(with_room)]
+        note = "; some bandwidths are unknown, so viewers are spread"
+        return choice._replace(
+            node=node, rank=order.index(node) + 1, load_limit=limit, note=note, is_spread=True
+        )
 
     def choose_any(self, query: RouteQuery, new: bool) -> Choice | None:
         """Choose among all nodes, wherever they are. This is the fallback when every tier is at its load limit.

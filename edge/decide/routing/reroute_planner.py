@@ -22,6 +22,7 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from edge.decide.overload.fair_share import zones_lacking_bandwidth
 from edge.decide.routing.reroutes import GROUPS_MAX, Phase, Reroute, Reroutes, Target
 from edge.decide.routing.tiers import zone_distances
 from edge.decide.routing.zone_address import fitness
@@ -418,7 +419,9 @@ class ReroutePlanner:
         """The new states to publish. `cdns` are those that may get rerouted players. Call it about once a second."""
         bad = bad_paths(paths)
         was_due, self._due_since = self._due_since, {}
-        if not (planned := self._planned(paths, bad, reroutes, now)):
+        # Behind a full link all paths look bad. Steering already moves the excess, so no reroute begins.
+        new_bad = () if bad and self.zone in zones_lacking_bandwidth(view) else bad
+        if not (planned := self._planned(paths, new_bad, reroutes, now)):
             return []
         current = dict(reroutes)
         choices = [*other_zones(view), *(CDN_PREFIX + name for name in cdns)]

@@ -12,10 +12,11 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
+from edge.decide.overload.fair_share import lacks_bandwidth, zones_lacking_bandwidth
 from edge.model import PlaceQuality, Quality
 from edge.state.places import ZoneIsp
 from edge.state.reports import Report
-from edge.state.view import ClusterView, NodeView
+from edge.state.view import ClusterView
 
 FRESH_S = 30.0  # older reports do not count; nodes send one at least every 10 s
 SETTLE_S = 15.0  # minimum time between two cuts: players follow after some seconds, and old stalls must fade
@@ -23,7 +24,6 @@ HEADROOM = 0.8  # the peak bitrate of a rendition may be at most this share of t
 AMPLE = 3.0  # throughput over the bitrate, at or above which stalls have another cause, such as a lost node
 STALLED_SHARE_MIN = 0.25  # of all viewers of a place; fewer may have bad links of their own
 NO_CAP = 0
-_OVERLOADED = 1.5  # load of a link from which most viewers have to step down
 _STEP_MIN = 1.25  # between two caps; bitrates that are closer count as one
 _UNLIMITED = float("inf")  # `NO_CAP` for sorting, where it must come after every cap
 
@@ -147,12 +147,12 @@ class CapAgreement:
         """
         self.stats = place_stats(view, now)
         previous, self.proposals = self.proposals, {}
-        overloaded = _overloaded_zones(view)
+        overloaded = zones_lacking_bandwidth(view)
         for report in own:
             place = (report.zone, report.isp)
             if place in moved:
                 proposal = CapProposal(reason="viewers are rerouted instead")
-            elif report.zone in overloaded or (view.me and _is_overloaded(view.me)):
+            elif report.zone in overloaded or (view.me and lacks_bandwidth(view.me)):
                 proposal = CapProposal(reason="a lack of bandwidth explains the stalls")
             else:
                 before = previous.get(place, CapProposal())
@@ -182,16 +182,6 @@ class CapAgreement:
         if proposal and proposal.cap_kbps == (cap.kbps or NO_CAP):
             return proposal.reason
         return "agreed by other nodes"
-
-
-def _is_overloaded(node: NodeView) -> bool:
-    return node.load is not None and node.load.value.bandwidth_kbps > 0 and node.ratio >= _OVERLOADED
-
-
-def _overloaded_zones(view: ClusterView) -> set[str]:
-    """The zones in which most nodes lack bandwidth."""
-    overloaded = Counter(node.member.zone for node in view.alive if _is_overloaded(node))
-    return set(overloaded - Counter(node.member.zone for node in view.alive if not _is_overloaded(node)))
 
 
 def _fresh_reports(view: ClusterView, now: float) -> Iterable[Report[Quality]]:

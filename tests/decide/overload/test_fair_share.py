@@ -9,8 +9,10 @@ import pytest
 from decide.views import view, zone_node
 from edge.decide.orders.event_capacity import check_bitrate
 from edge.decide.overload.fair_share import LOWEST_KBPS, WANTED_KBPS, Growth, Offer, fair_kbps
+from edge.decide.routing.query import RouteQuery
 from edge.decide.routing.shards import Shard
 from edge.decide.routing.steering import SteeringPolicy, SteeringTable
+from edge.decide.routing.table import route
 from edge.decide.routing.zone_choice import ZoneChoice, sum_zones
 from edge.model import Load
 from edge.state.places import Place
@@ -90,6 +92,15 @@ def test_a_crowd_moves_to_nodes_that_know_no_limit():
     table = SteeringTable(cluster(**loads), SteeringPolicy(shards=64))
     moved_to = Counter(table.steer(Shard("mumbai", number)).nodes[0] for number in range(64))
     assert moved_to == {"chennai": pytest.approx(32, abs=8), "delhi": pytest.approx(32, abs=8)}
+
+
+@pytest.mark.parametrize(("mumbai", "zones"), [(load(120), 2), (load(120, 0, bandwidth_kbps=0), 1)])
+def test_new_viewers_are_spread_over_zones_that_know_no_limit_only_if_bandwidth_is_short(mumbai, zones):
+    unknown = Load(10, 0, 0, 10_000, 100, 0)
+    crowded = cluster(mumbai=mumbai, chennai=unknown, delhi=unknown)
+    queries = (RouteQuery("/live/main.m3u8", zone="mumbai", viewer=str(number)) for number in range(200))
+    chosen = Counter(route(crowded, query, {}).node for query in queries)
+    assert list(chosen.values()) == [pytest.approx(200 / zones, abs=20)] * zones
 
 
 def test_a_node_that_knows_no_limit_gets_a_crowd_step_by_step():

@@ -72,7 +72,7 @@ class World:
             self.now += 1
             self._steer()
             if second % _REPORT_EVERY_S == 0:
-                paths, views = sum_paths(self._play()), self._views()
+                paths, views = sum_paths(self.play()), self._views()
             self._plan(paths, views)
 
     def _steer(self):
@@ -88,7 +88,7 @@ class World:
                     viewer.source, viewer.arrived_at, viewer.usual_kbps = source, self.now, 0
                     viewer.moves += 1
 
-    def _play(self):
+    def play(self):
         crowds = Counter(NetworkPath(viewer.place, viewer.source) for viewer in self.viewers)
         yield from ((path, PathStats(count)) for path, count in crowds.items() if path.source in REGIONS)
         for viewer in self.viewers:

@@ -1,5 +1,6 @@
 """Reroutes, in a closed loop with modelled viewers."""
 
+import dataclasses
 import math
 
 import pytest
@@ -8,11 +9,19 @@ from msgspec.structs import replace
 from decide.routing.path_model import AIRTEL, JIO, PUNE, World
 from decide.views import node, view
 from edge.decide.orders.table import REROUTES
-from edge.decide.routing.reroute_planner import Situation, ZoneLoad, next_step, other_zones, zone_loads
+from edge.decide.routing.reroute_planner import (
+    ReroutePlanner,
+    Situation,
+    ZoneLoad,
+    next_step,
+    other_zones,
+    zone_loads,
+)
 from edge.decide.routing.reroutes import Phase, Reroute, Target, moved_places
 from edge.decide.routing.shards import Shard
-from edge.decide.viewers.path_quality import NetworkPath, PathStats, path_reports
-from edge.model import PATHS_TOLD, ZONE_URL_TAG, Status
+from edge.decide.viewers.path_quality import NetworkPath, PathStats, path_reports, sum_paths
+from edge.model import PATHS_TOLD, ZONE_URL_TAG, Load, Status
+from edge.state.reports import Report
 
 HALF_MOVED = Reroute(
     JIO, "mumbai", 16, 0, 0, 80, Phase.MOVED, (Target("pune", (*range(8, 16),), True, 2400, 300),)
@@ -43,6 +52,17 @@ def test_viewers_leave_a_thin_link_and_return_after_its_repair(seed, viewers, kb
     assert world.share_at("mumbai") == 1
     assert (most_moves(world, JIO), most_moves(world, AIRTEL, PUNE)) == (2, 0)
     assert {name for name, _ in world.steps} == {"mumbai-1"}
+
+
+@pytest.mark.parametrize(
+    ("viewers", "bandwidth_kbps", "steps"), [(200, 10**5, 0), (110, 10**5, 1), (200, 0, 1)]
+)
+def test_no_reroute_begins_where_a_full_link_explains_the_trouble(viewers, bandwidth_kbps, steps):
+    load = Report(1, Load(viewers, 0, 0, 100, 100, 0, bandwidth_kbps=bandwidth_kbps), 0.0)
+    cluster = view(dataclasses.replace(node("mumbai", zone="mumbai"), load=load), node("pune", zone="pune"))
+    paths = sum_paths(with_thin_link(World(), 50).play())
+    planner = ReroutePlanner("mumbai", 16, 1.0)
+    assert sum(len(planner.plan(cluster, paths, {}, [], now)) for now in (0, 5)) == steps
 
 
 def test_a_few_try_first_and_a_few_stay():
