@@ -84,7 +84,7 @@ class Candidates:
         self._viewers = [0.0] * len(layout.zones)
         self._capacity = [0.0] * len(layout.zones)
         self._pending: dict[int, int] = {}  # by index of the node: viewers who are on their way there
-        self._with_bandwidth = set[int]()  # the nodes that know theirs
+        self._zones_with_bandwidth = set[str]()  # in which a node knows its bandwidth
         for index, node in enumerate(nodes):
             if node is not None:
                 self._add_node(index, node)
@@ -105,7 +105,7 @@ class Candidates:
         if load.level >= RESTRICTED_LEVEL:
             self.new_viewer_limits[index] = RESTRICTED_LOAD
         if load.bandwidth_kbps:
-            self._with_bandwidth.add(index)
+            self._zones_with_bandwidth.add(node.member.zone)
         self._viewers[zone] += viewers
         self._capacity[zone] += capacity
 
@@ -175,12 +175,15 @@ class Candidates:
         return None
 
     def _spread_overflow(self, choice: Choice, query: RouteQuery, new: bool) -> Choice:
-        """Let equally near zones share a crowd if bandwidth is short, and the chosen node does not know its own.
+        """Let equally near zones share the viewers of a full zone that knows its bandwidth.
 
-        Such a node looks empty until its link is full, so it would get the whole crowd.
+        This applies only if the chosen zone does not know its own. It looks empty until its link is full, so it would
+        get all of them.
         """
-        is_unknown = self._with_bandwidth and choice.node not in self._with_bandwidth
-        if not (is_unknown and query.viewer and choice.tier.far and len(choice.tier.zones) > 1):
+        is_overflow = choice.tier.far and query.zone and query.zone in self._zones_with_bandwidth
+        if not (is_overflow and query.viewer and len(choice.tier.zones) > 1):
+            return choice
+        if self.layout.zones[self.layout.zone_of[choice.node]] in self._zones_with_bandwidth:
             return choice
         limit = self.policy.full_load
         order = self.layout.order(choice.group, query.path)

@@ -103,6 +103,15 @@ def test_new_viewers_are_spread_over_zones_that_know_no_limit_only_if_bandwidth_
     assert list(chosen.values()) == [pytest.approx(200 / zones, abs=20)] * zones
 
 
+@pytest.mark.parametrize("zone", ["", "kolkata", "mumbai"])
+def test_a_known_limit_spreads_nobody_while_its_node_has_room(zone):
+    unknown = Load(10, 0, 0, 10_000, 100, 0)
+    calm = cluster(mumbai=load(1), chennai=unknown, delhi=unknown)
+    for path in map("/films/{}.m3u8".format, range(10)):
+        queries = (RouteQuery(path, zone=zone, viewer=str(number)) for number in range(50))
+        assert len({route(calm, query, {}).node for query in queries}) == 1
+
+
 def test_a_node_that_knows_no_limit_gets_a_crowd_step_by_step():
     def unknown(viewers, kbps):
         return Load(viewers, kbps, 0, 10_000, 100, 0)
