@@ -255,7 +255,9 @@ class GossipConfig:
     ] = 86_400
     load_every_s: Annotated[
         float,
-        setting("Maximum interval between load reports, seconds. Changes are sent sooner.", ge=0.1, le=60),
+        setting(
+            "Maximum interval between load reports, seconds. Changes are sent within a second.", ge=0.1, le=60
+        ),
     ] = 2
     popularity_every_s: Annotated[
         float,
