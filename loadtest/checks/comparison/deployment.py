@@ -222,12 +222,16 @@ class Deployment:
         """The requests for the stream that have reached the origins."""
         return sum(int(orjson.loads(one)["total"]) for one in self._origin_counts())
 
+    def ask_node(self, host: Host, path: str) -> bytes:
+        """The answer of a node's admin port; empty if the request fails."""
+        return self._get(host, ADMIN_PORT, path)
+
     def save_statistics(self) -> None:
         """Write the statistics of load balancers and the metrics of nodes beside the logs."""
         for host in self._balancers:
             (self.out / f"{host.name}.csv").write_bytes(self._get(host, ADMIN_PORT, "/stats;csv"))
         for host in self._caches if self._system.edge_settings is not None else ():
-            (self.out / f"{host.name}.metrics").write_bytes(self._get(host, ADMIN_PORT, "/metrics"))
+            (self.out / f"{host.name}.metrics").write_bytes(self.ask_node(host, "/metrics"))
 
     def _set_up_tcp(self, host: Host) -> None:
         is_batched = not (self.trouble.path and host in self._balancers)  # bursts would overflow a thin link
@@ -300,7 +304,7 @@ class Deployment:
         return str(self.out / name)
 
     def _knows_all_nodes(self, host: Host) -> bool:
-        members = orjson.loads(self._get(host, ADMIN_PORT, "/v1/members") or b"{}").get("members", ())
+        members = orjson.loads(self.ask_node(host, "/v1/members") or b"{}").get("members", ())
         usable = [one for one in members if one["status"] == "alive" and one["load"]]
         return len(usable) == len(self._caches)
 

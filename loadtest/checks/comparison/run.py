@@ -63,11 +63,11 @@ def plan_rounds(runs: Sequence[Run], cores: float) -> list[list[Run]]:
 def run_together(runs: Sequence[Run], parameters: Parameters, out: Path) -> list[Result]:
     """Run all at the same time, with logs in `out`/SCENARIO/SYSTEM/SEED; raises ConfigError if a program fails."""
     with ExitStack() as stack:
-        started: list[_StartedRun] = []
+        started: list[StartedRun] = []
         for run in runs:
             folder = out / run.scenario.name / run.system.name / str(run.seed)
             deployment = stack.enter_context(deploy(run.system, run.scenario.trouble(parameters), folder))
-            kind = StartedPathRun if deployment.trouble.path else _StartedRun
+            kind = StartedPathRun if deployment.trouble.path else StartedRun
             started.append(kind(run, parameters, deployment))
         for one in started:
             one.wait_until_ready()
@@ -89,7 +89,9 @@ def run_together(runs: Sequence[Run], parameters: Parameters, out: Path) -> list
         return [one.result(busiest_share(samples)) for one in started]
 
 
-class _StartedRun:
+class StartedRun:
+    """A run whose programs have been started."""
+
     def __init__(self, run: Run, parameters: Parameters, deployment: Deployment) -> None:
         self.deployment = deployment
         self._run, self._parameters = run, parameters
@@ -100,11 +102,13 @@ class _StartedRun:
         self._peak_bytes = 0
 
     def wait_until_ready(self) -> None:
+        """Wait for the system and its viewers."""
         self.deployment.wait_until_ready()
         everyone = (*self._earlier, *self._files.values())
         self.deployment.wait_until(lambda: all(files.ready.exists() for files in everyone), "the viewers")
 
     def begin(self, begin_s: float) -> None:
+        """Let the viewers begin at this time, in seconds since 1970."""
         self.deployment.network.count_bytes((self.deployment.trouble.origins, CACHES))
         for files in self._earlier:
             write_whole(files.start, str(begin_s).encode())
@@ -112,9 +116,11 @@ class _StartedRun:
             write_whole(files.start, str(begin_s + self._lead_s).encode())
 
     def is_over(self, second: int) -> bool:
+        """Whether all viewers have left by this second of the run."""
         return second >= self._lead_s + self.deployment.trouble.seconds(self._parameters)
 
     def on_second(self, second: int) -> None:
+        """Cause the fault, or read counters, if this second of the run is the time for it."""
         second -= self._lead_s
         if self._lead_s and second == 0:
             self._origin_requests -= self.deployment.origin_requests()
@@ -128,10 +134,12 @@ class _StartedRun:
             self.deployment.cause_trouble()
 
     def count_origin(self) -> None:
+        """Read what the origins have sent."""
         self._origin_requests += self.deployment.origin_requests()
         [self._origin_bytes] = self.deployment.network.counted_bytes()
 
     def result(self, busy_share: float) -> Result:
+        """Wait for the reports of the viewers, and return the figures."""
         files = self._files
         trouble = self.deployment.trouble
         self.deployment.wait_until(lambda: all(one.report.exists() for one in files.values()), "the reports")
@@ -166,7 +174,7 @@ class _StartedRun:
         before, after = trouble.viewers(zone)
         audience = Audience(
             url=zone_url(zone),
-            backups=tuple(map(zone_url, other_zones(zone))),
+            backups=tuple(map(zone_url, other_zones(zone))) if trouble.has_backups else (),
             path=self.deployment.prefix + STREAM_PATH,
             access=self.deployment.connect_viewers(zone, http1=self._parameters.http1),
             network=zone.network.address,
@@ -196,7 +204,7 @@ class _StartedRun:
         return files
 
 
-class StartedPathRun(_StartedRun):
+class StartedPathRun(StartedRun):
     """A run with a bad path. One process has all viewers, and its report ends the run."""
 
     @property

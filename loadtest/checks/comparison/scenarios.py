@@ -73,6 +73,7 @@ class Trouble:
         False  # the troubled one; there are many streams, and viewers and origin are far away
     )
     is_encoder_frozen: bool = False  # of the primary origin, whose web server still answers
+    has_backups: bool = True  # whether the viewers' page knows the URLs of the other zones
     killed: Hosts = ()  # they lose power, so they do not even refuse connections
     cut: tuple[Hosts, Hosts] | None = None
     origin_link: float | None = None  # to the troubled zone, as a share of the sum of all renditions

@@ -1,0 +1,121 @@
+"""What nodes say about viewers during the comparison's faults, beside what the players have seen. `-s` shows both."""
+
+import json
+import math
+import os
+import time
+from dataclasses import replace
+from statistics import fmean
+from typing import NamedTuple
+
+import pytest
+
+from edge.report.records import STEP_S
+from loadtest.checks.comparison.deployment import PROGRAMS, deploy
+from loadtest.checks.comparison.run import Run, StartedRun
+from loadtest.checks.comparison.scenarios import SCENARIOS, Parameters, Trouble
+from loadtest.checks.comparison.systems import EDGE, System
+from loadtest.checks.comparison.topology import TROUBLED, ZONES
+from needs import needs
+
+pytestmark = [
+    pytest.mark.nightly,
+    pytest.mark.speed,
+    pytest.mark.timeout(400),
+    needs(*PROGRAMS),
+    pytest.mark.skipif(os.geteuid() != 0, reason="needs root"),
+]
+
+PARAMETERS = Parameters(seconds=80, seed=int(os.environ.get("TEST_SEED", "1")))
+FOLLOWS_S = 20
+WINDOW_S = 10  # both shares are means of so many seconds, because a few viewers stall in bursts
+WITNESS = ZONES[-1].caches[0]  # no fault hits it
+FAULTS = {
+    name: SCENARIOS[name].trouble(PARAMETERS)
+    for name in ("node-lost", "zone-lost", "thin-uplink", "frozen-origin", "peak-beyond", "flash-crowd")
+}
+FAULTS["zone-lost-unsteered"] = replace(FAULTS["zone-lost"], has_backups=False)
+UNSTEERED = System("edge-unsteered", {"steering.enabled": "false"})
+
+
+class Observed(NamedTuple):
+    players: object  # the `Playback` of all
+    series: dict  # of the players of all zones, for each second
+    live: list  # `viewers` of /v1/view, for each second
+    report: dict
+
+
+def observe(trouble, folder, after_s=0):
+    """Run with `edge`, and go on watching for `after_s` when all viewers have left."""
+    system = EDGE if trouble.has_backups else UNSTEERED
+    with deploy(system, trouble, folder) as deployment:
+        run = StartedRun(Run(SCENARIOS["flash-crowd"], system, PARAMETERS.seed), PARAMETERS, deployment)
+        run.wait_until_ready()
+        begin_s = STEP_S * math.ceil((time.time() + 1) / STEP_S)  # a report has whole steps
+        run.begin(begin_s)
+        seconds = trouble.seconds(PARAMETERS) + after_s
+        live = []
+        for second in range(seconds):
+            time.sleep(max(0.0, begin_s + second - time.time()))
+            run.on_second(second)
+            live.append(json.loads(deployment.ask_node(WITNESS, "/v1/view"))["viewers"])
+        players = run.result(0).everyone
+        time.sleep(max(0.0, begin_s + seconds + STEP_S + 3 - time.time()))
+        path = f"/v1/report?since={begin_s}&until={begin_s + seconds}"
+        report = json.loads(deployment.ask_node(WITNESS, path))
+    zones = {
+        zone: json.loads((folder / f"{zone.viewers.name}.report.json").read_text())["series"]
+        for zone in ZONES
+    }
+    series = {
+        name: list(map(sum, zip(*(zone[name] for zone in zones.values()), strict=False)))
+        for name in ("viewers", "stalled")
+    }
+    series["starting"] = zones[TROUBLED]["starting"]
+    (folder / "shown.json").write_text(json.dumps([begin_s, series, live, report]))  # for a closer look
+    return Observed(players, series, live, report)
+
+
+def is_near(shown, lowest, highest):
+    """Whether a share is within a third, or one point, of some share in a range."""
+    return lowest - max(0.01, lowest / 3) <= shown <= highest + max(0.01, highest / 3)
+
+
+def shown_share(viewers):
+    """Those in trouble, and those who are missing since their zone has stopped answering."""
+    missing = viewers["unknown"]["missing"] if viewers["unknown"] else 0
+    return viewers["trouble"]["share"] + missing / max(1, missing + viewers["watching"])
+
+
+def means(shares):
+    return [fmean(shares[max(0, end - WINDOW_S) : end]) for end in range(1, len(shares) + 1)]
+
+
+@pytest.mark.parametrize("name", FAULTS)
+def test_the_share_in_trouble_is_that_of_the_players(tmp_path, name):
+    trouble = FAULTS[name]
+    players, series, live, report = observe(trouble, tmp_path / name)
+    # Viewers who wait for their first picture at a peak were refused, which is a figure of its own.
+    stalled_share = players.interrupted_share if trouble.is_peak else players.stalled_share
+    # Only in a lost zone do others wait for longer than usual.
+    lost_at_s = PARAMETERS.trouble_at_s if trouble.killed == TROUBLED.servers else math.inf
+    waiting = [count * (second > lost_at_s) for second, count in enumerate(series["starting"])]
+    rows = zip(series["stalled"], series["viewers"], waiting, strict=True)
+    true = means([(stalled + waits) / max(1, viewers + waits) for stalled, viewers, waits in rows])
+    shown = means(list(map(shown_share, live)))
+    print(f"\n{name}: players {stalled_share:.1%}, report {report['trouble']['share']:.1%}")
+    for label, shares in (("players", true), ("live", shown)):
+        print(f"{label:>8}:", *(f"{100 * share:3.0f}" for share in shares[::5]))
+
+    assert is_near(report["trouble"]["share"], stalled_share, stalled_share)
+    for second, share in enumerate(shown):
+        lately = true[max(0, second - FOLLOWS_S) : second + WINDOW_S // 2]
+        assert is_near(share, min(lately), max(lately)), f"second {second}"
+
+
+def test_viewers_who_all_leave_at_once_are_not_in_trouble(tmp_path):
+    players, _, live, report = observe(Trouble(), tmp_path / "all-leave", after_s=40)
+    print(f"\nall leave: players {players.stalled_share:.1%}, report {report['trouble']['share']:.1%}")
+    assert is_near(report["trouble"]["share"], players.stalled_share, players.stalled_share)
+    assert {viewers["trouble"]["level"] for viewers in live[PARAMETERS.seconds :]} == {"ok"}
+    assert live[-1]["watching"] == 0
