@@ -637,8 +637,9 @@ class Node:
         return view | {"origins": origins, "streams": streams, "served": served, "services": services}
 
     def _quality(self) -> dict[str, Any]:
+        samples = {"samples": self.serving.health.survey.reports_read}
         paths = {"paths": self.rerouter.paths_status(), "reroutes": self.rerouter.status()}
-        return self.serving.quality.status() | {"room": self.serving.sessions.status()} | paths
+        return self.serving.quality.status() | {"room": self.serving.sessions.status()} | paths | samples
 
     def _not_ready(self) -> str:
         """Why this node should get no viewers; empty if it is ready."""

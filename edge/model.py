@@ -358,8 +358,9 @@ class PlaceHealth(Struct, frozen=True, array_like=True, gc=False):
     late: Count = 0  # their segments arrive more slowly than they play
     stuck: Count = 0  # their stream does not advance
     failed: Count = 0  # their requests fail
-    vanished: Count = 0  # see `edge.decide.viewers.vanished`
+    vanished: Count = 0  # they have given up after one of these (`edge.decide.viewers.vanished`)
     recovered: Count = 0  # they play, but were late a moment ago
+    silent: Count = 0  # not among `viewers`: they have stopped at once, and may have left or be cut off
 
     @property
     def troubled(self) -> dict[str, int]:

@@ -12,6 +12,7 @@ WELL = {
     "capped": {"viewers": 0, "share": 0.0, "level": "ok", "caps": []},
     "places": [],
     "unknown": None,
+    "silent": None,
     "by_stream": [],
 }
 _CAP = {"zone": "pune", "isp": "jio", "viewers": 600, "kbps": 300, "reason": "quality"}

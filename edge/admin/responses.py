@@ -77,6 +77,7 @@ Viewers = TypedDict(
         "streams": Object,
         "places": list[Object],
         "unknown": Object | None,  # the other side of a partition
+        "silent": Object | None,  # viewers who have left at once, or are cut off
     },
     total=False,
 )

@@ -24,7 +24,7 @@ _REASONS = {
     "late": ("segments arrive too late", "edge monsoon status"),
     "stuck": ("their stream does not advance", "edge origins"),
     "failed": ("their requests fail", "edge origins"),
-    "vanished": ("they have stopped sending requests", "edge doctor URL"),
+    "vanished": ("their players have given up", "edge origins"),
     "unreachable": ("their node does not answer", "edge members"),
     "full": ("no node has room", "edge members"),
     "degraded": ("monsoon mode refuses them", "edge monsoon status"),
@@ -71,9 +71,17 @@ def viewers_json(
     ]
     level = max((str(part["level"]) for part in (*parts.values(), *places)), key=LEVELS.index)
     unknown = _unknown_json(health.other_side) if health.other_side.nodes else None
-    if unknown and level == OK:  # the other side of the partition may be in trouble
+    silent = _silent_json(health.silent) if health.silent else None
+    if (unknown or silent) and level == OK:  # these viewers may be in trouble
         level = WARNING
-    return {"level": level, "watching": watching, **parts, "places": places, "unknown": unknown}
+    return {
+        "level": level,
+        "watching": watching,
+        **parts,
+        "places": places,
+        "unknown": unknown,
+        "silent": silent,
+    }
 
 
 def _streams_json(
@@ -117,6 +125,16 @@ def _unknown_json(side: OtherSide) -> dict[str, Any]:
         "missing": side.missing,
         "command": "edge members",
         "runbook": "EdgePartition",
+    }
+
+
+def _silent_json(by_zone: Counter[str]) -> dict[str, Any]:
+    return {
+        "viewers": by_zone.total(),
+        "zones": sorted(by_zone),
+        "text": "stopped at once: they have left, or cannot reach their node",
+        "command": "edge doctor URL",
+        "runbook": _RUNBOOK,
     }
 
 

@@ -29,6 +29,11 @@ def summary_lines(viewers: dict[str, Any], width: int, text_lines: int) -> list[
     }
     if (capped := viewers["capped"])["viewers"]:
         answers["Capped"] = _capped(capped)
+    if silent := viewers.get("silent"):
+        zones = ", ".join(zone or "no zone" for zone in silent["zones"])
+        answers["Silent"] = _Answer(
+            "unknown", f"{_viewers(silent['viewers'])} in {zones} {silent['text']}", silent
+        )
     if unknown := viewers["unknown"]:
         answers = {name: _on_this_side(answer) for name, answer in answers.items()}
         answers["Other side"] = _other_side(unknown)

@@ -275,7 +275,9 @@ def _fitting(row: QualityRow) -> QualityRow:
 
 
 def _trouble(health: ViewerHealth) -> object:
-    troubled = [place for place in health.places if place.recovered or any(place.troubled.values())]
+    troubled = [
+        place for place in health.places if place.recovered or place.silent or any(place.troubled.values())
+    ]
     caps = {(cap.zone, cap.isp, cap.reason) for cap in health.capped}
     return troubled, _urgent_paths(health), health.refused, health.stuck_streams, caps
 

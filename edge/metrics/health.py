@@ -56,6 +56,12 @@ def health_metrics(health: HealthMonitor, view: ClusterView, services: ServiceIn
         *("zone", "isp", "reason"),
     )
     yield gauge(
+        "edge_viewers_silent",
+        "Viewers who have stopped sending requests at once. They have left, or are cut off from this node.",
+        {places[0].zone: places[0].silent},
+        "zone",
+    )
+    yield gauge(
         "edge_viewers_unreachable",
         "Viewers of a member that does not answer, who have not appeared at other nodes.",
         {
@@ -74,7 +80,7 @@ def health_metrics(health: HealthMonitor, view: ClusterView, services: ServiceIn
     yield counter(
         "edge_viewers_refused_overflowed",
         "Refusals that edge_viewers_refused leaves out, because there were too many in all or at one address.",
-        health.refusals_overflowed,
+        health.survey.overflowed,
     )
     yield gauge(
         "edge_live_streams",

@@ -120,26 +120,15 @@ def admission_metrics(sessions: Sessions, editor: Editor) -> Iterator[Metric]:
     )
 
 
-def quality_metrics(quality: QualityMonitor) -> Iterator[Metric]:
+def quality_metrics(quality: QualityMonitor, reports_read: int) -> Iterator[Metric]:
     """Playback quality that players report with CMCD, by zone and ISP."""
-    meter = quality.meter
     caps = quality.agreement
     labels = ("zone", "isp")
     reports = dict(islice(caps.stats.items(), PLACES_MAX))
     limits = {
         place: cap.kbps for place, cap in islice(caps.agreed.items(), PLACES_MAX) if cap.kbps is not None
     }
-    yield counter("edge_quality_samples", "Player reports processed.", meter.samples)
-    yield counter(
-        "edge_quality_overflowed",
-        "Player reports ignored because too many zones and ISPs were reported.",
-        meter.overflowed,
-    )
-    yield counter(
-        "edge_quality_ignored",
-        "Player reports ignored because the player or its address had reported a moment before.",
-        quality.limiter.ignored,
-    )
+    yield counter("edge_quality_samples", "Player reports processed.", reports_read)
     yield counter("edge_quality_cap_changes", "Changes of a bitrate cap.", quality.changes)
     yield gauge(
         "edge_quality_sessions",

@@ -52,8 +52,7 @@ from edge.public.playlists.session_start import Admit
 from edge.public.port.front import Decider, Forwarding
 from edge.public.viewers.health import Survey
 from edge.state.orders.revocations import Revocations
-from edge.state.viewers.active import Sampling, ViewerSample
-from edge.state.viewers.counts import Selection, ViewerCounts
+from edge.state.viewers.counts import Sampling, Selection, ViewerCounts
 from edge.state.viewers.token_use import Addresses, KeySessions
 
 log = logging.getLogger(__name__)
@@ -260,14 +259,9 @@ class NginxBackend:
         answers = await self.workers.call_all(CountKeySessions(), _ANSWER_S)
         return answers if len(answers) >= self.workers.size else None
 
-    def sample_viewers(self, sampling: Sampling) -> list[ViewerSample]:
-        """Ask all workers for a `Viewers.sample`, and return those of the last call."""
-        self.workers.tell(sampling)
-        return [report.viewer_sample for report in self.workers.reports.values()]
-
-    async def count_viewers(self, selection: Selection) -> list[ViewerCounts]:
+    async def count_viewers(self, selection: Selection, sampling: Sampling) -> list[ViewerCounts]:
         """`HealthMeter.count` of each worker that answers in time."""
-        return await self.workers.call_all(CountViewers(selection), _ANSWER_S)
+        return await self.workers.call_all(CountViewers(selection, sampling), _ANSWER_S)
 
     def surveys(self) -> list[Survey]:
         """The latest survey of each worker."""

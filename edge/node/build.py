@@ -167,7 +167,7 @@ class Serving:
             overload=self.overload,
             on_event=node.on_event,
             reroutes=self.reroutes,
-            share=lambda: self.traffic.viewers.share,
+            measure=lambda: self.health.quality,
         )
         self.enforcer = CapEnforcer(
             config.node.name, self.overload.caps, self.overload.ladders, self.quality.place
@@ -215,8 +215,10 @@ class Serving:
 
         # Viewers
         meter = HealthMeter(self.traffic.viewers, locator, lambda: live.durations)
-        self.shared_viewers = SharedViewers(gossip, self.queries, self.traffic, self.overload, self.front)
         self.census = CensusTaker(gossip, self.queries, self.traffic, meter, self.front, node.on_usage)
+        self.shared_viewers = SharedViewers(
+            gossip, self.queries, self.census, self.traffic.viewers, self.overload
+        )
         self.unknown_tracks = UnknownTracks(self.cache, self.queries)
         self.bitrates = BitrateFinder(self.overload, self.census, self.cache, self.queries)
         self.health = HealthMonitor(
@@ -246,7 +248,6 @@ class Serving:
             steering=self.steering,
             echo=EchoApi(gossip.member, self._cluster_wall_s, self.proxies.header, locator.country_of),
             not_ready=node.not_ready,
-            on_media=self.quality.on_request,
             health=meter,
             purge=node.purge,
             answer_node=self.queries.answer,
@@ -364,7 +365,6 @@ class Serving:
             self.traffic,
             self.overload,
             self.authorizer,
-            quality=self.quality,
             edits=self.editor.counts,
             log_lines=self.log_lines,
             observer=self._node.observer,

@@ -51,15 +51,15 @@ class RequestCounter:
     health: HealthMeter | None
     tracks: Tracks
 
-    def count(self, done: Finished, now: float) -> bool:
-        """Count a viewer's request; return whether a segment was sent."""
+    def count(self, done: Finished, now: float, request: Request | None = None) -> None:
+        """Count a viewer's request. The `request` itself may tell more about their place."""
         viewer = done.viewer
-        segment = done.segment
+        sent = UNKNOWN_OBJECT
         if done.is_served:
             sent = self.tracks.find(done.target, now) if done.status < _FAILED_FROM else UNKNOWN_OBJECT
             self.traffic.record(
                 viewer,
-                segment,
+                done.segment,
                 done.size_bytes,
                 now,
                 done.address,
@@ -76,10 +76,8 @@ class RequestCounter:
                 self.traffic.sent.add(self.traffic.viewers.stream_of(viewer), done.size_bytes)
             if done.token_id:
                 self.traffic.tokens.record(done.token_id, done.address, now, done.key_reference)
-        if self.health and self.health.on_request(viewer, done, now):
-            is_variant = self.tracks.find(done.target, now).track.is_variant
-            self.health.on_segment(viewer, done, now, is_variant=is_variant)
-        return segment is not None
+        if self.health:
+            self.health.on_request(viewer, done, now, request, is_variant=sent.track.is_variant)
 
     def count_for_stream(self, viewer: str, target: str, size_bytes: int, now: float) -> None:
         """Count bytes for the stream of their object. While that is unknown, they count for the viewer's."""
@@ -90,12 +88,12 @@ class RequestCounter:
         else:
             sent.add_guess(target, self.traffic.viewers.stream_of(viewer), size_bytes, now)
 
-    def count_response(self, request: Request, response: Response, size_bytes: int) -> bool:
+    def count_response(self, request: Request, response: Response, size_bytes: int) -> None:
         """As `count`, for a response of this process to a viewer or a node."""
         if request.client is Client.PEER:
             self.traffic.add_bytes(size_bytes, time.monotonic())
-            return False
-        return self.count(Finished.of(request, response, size_bytes), time.monotonic())
+        else:
+            self.count(Finished.of(request, response, size_bytes), time.monotonic(), request)
 
     def on_refused(self, viewer: str, address: str, user_agent: str, refusal: str) -> None:
         """A viewer has got a response with a `Response.refusal`."""

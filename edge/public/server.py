@@ -69,7 +69,6 @@ class PublicFeatures:
     steering: SteeringApi | None = None
     echo: EchoApi | None = None
     not_ready: Callable[[], str] = str  # why this node should get no viewers; empty if it is ready
-    on_media: Callable[[Request], None] | None = None  # evaluates the CMCD data of a request for a segment
     health: HealthMeter | None = None
     purge: PurgeHandler | None = None  # answers PURGE requests
     answer_node: AnswerNode | None = None
@@ -161,9 +160,7 @@ class PublicServer:
             response.holder = token.grant.holder
             response.key_reference = token.grant.key_reference
         # Phase `count`
-        is_segment = self._counter.count_response(request, response, bytes_at_once(request, response))
-        if is_segment and self.features.on_media:  # reports without media cost nothing to invent
-            self.features.on_media(request)
+        self._counter.count_response(request, response, bytes_at_once(request, response))
         return response
 
     def snapshot(self) -> GateSnapshot:

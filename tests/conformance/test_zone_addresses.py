@@ -157,7 +157,7 @@ async def test_viewers_that_a_proxy_spreads_count_once(start, get):
                 for url in urls(viewer):
                     await get(url + SEGMENT, f"viewer-{viewer}")
             await asyncio.sleep(1)
-            shares = [one.node.serving.shared_viewers.share for one in pune.nodes]
+            shares = [one.node.traffic.viewers.share for one in pune.nodes]
             return shares == pytest.approx([expected] * 3, rel=0.05) and abs(counted(pune) - 90) <= 0.05 * 90
 
         await until(is_counted)

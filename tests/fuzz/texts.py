@@ -20,7 +20,6 @@ from edge.public.signing.container import ContainerError, claim_for_prefix, pars
 from edge.public.signing.keys import Key, read_keys
 from edge.public.signing.token import TokenError, create_token, verify_token
 from edge.public.viewers.geo import Locator
-from edge.public.viewers.quality import Sampler
 from fuzz.target import SCRATCH, Target, check
 from loadtest.load.scenario.load import FOLDER
 from loadtest.load.scenario.load import parse as parse_scenario
@@ -137,7 +136,7 @@ def log(data):
     path = SCRATCH / "access.log"
     path.write_bytes(b"")
     reader = AccessLog(path)
-    counter = LogCounter("edge", lambda sender, _: sender, Locator(RoutingConfig()), Sampler(1000))
+    counter = LogCounter("edge", lambda sender, _: sender, Locator(RoutingConfig()))
     reader.open()
     try:
         path.write_bytes(data + b"\n")

@@ -203,11 +203,23 @@ async def test_a_full_cluster(match, check):
 
 
 @pytest.mark.nightly
-async def test_viewers_who_no_longer_reach_their_node(match, check):
+async def test_viewers_who_stop_at_once_are_shown_apart_and_page_nobody(match, http, tmp_path):
+    """They may have lost their load balancer, or have been a load test."""
     await match.start()
     await match.arrive(VIEWERS)
-    summary = await check(match.lose_load_balancer("mumbai"), {"Where": {"mumbai", "vanished"}})
-    assert reasons(summary["trouble"]) == ["vanished"]
+    await asyncio.sleep(12)
+    scrapes = await match.record(INCIDENT_S, match.lose_load_balancer("mumbai"))
+    await match.end()
+    assert {one.summary["trouble"]["viewers"] for one in scrapes} == {0}
+    for one in scrapes[4:]:
+        silent = one.summary["silent"]
+        assert (one.summary["level"], silent["zones"], silent["viewers"]) == (
+            "warning",
+            ["mumbai"],
+            VIEWERS // 3,
+        )
+    async with replayed(http, scrapes, tmp_path) as replay:
+        assert await replay.pages() == set()
 
 
 @pytest.mark.nightly

@@ -11,7 +11,6 @@ from edge.nginx.access_log import AccessLog, LogLine
 from edge.nginx.workers import counting
 from edge.nginx.workers.counting import LogCounter
 from edge.public.viewers.geo import Locator
-from edge.public.viewers.quality import Sampler
 
 SEGMENT = "/live/v240/7.m4s"
 
@@ -21,9 +20,7 @@ class Log:
 
     def __init__(self, path):
         self.path, self.reader, self._counts = path, AccessLog(path), Counter()
-        self.counter = LogCounter(
-            "edge-prefetch", lambda sender, _: sender, Locator(RoutingConfig()), Sampler(200)
-        )
+        self.counter = LogCounter("edge-prefetch", lambda sender, _: sender, Locator(RoutingConfig()))
         self.reader.open()
 
     def write(self, text):
@@ -77,8 +74,8 @@ def test_segments_are_counted_by_their_encoded_path(log):
 
 
 def test_cmcd_data_is_reported(log):
-    [(_, sample)] = log.write(line(cmcd="bs") + line()).samples
-    assert (sample.stalled, sample.address) == (True, "10.0.0.1")
+    [reports] = log.write(line(cmcd="bs") + line()).survey.reports.values()
+    assert (reports.sessions, reports.stalls, reports.stalled) == (1, 1, ("10.0.0.1",))
 
 
 def test_hits_of_services_are_reported(log):
@@ -131,7 +128,6 @@ def test_log_stays_small_although_nginx_never_pauses(log, monkeypatch, lines):
 def test_more_viewers_than_a_node_has_make_no_longer_report(log, monkeypatch):
     """`serve.viewers.count` does the same with 500,000."""
     monkeypatch.setattr(counting.time, "monotonic", lambda: 1.0)
-    log.counter.sampler = None
     viewers = [
         (f"/vod/{number % 2000}/1.m4s", f"10.0.{number // 8}", str(uuid.UUID(int=number)))
         for number in range(70_000)

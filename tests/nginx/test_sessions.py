@@ -68,7 +68,7 @@ async def test_cmcd_data_of_hits_is_evaluated(site, running):
             "CMCD_Status": "bs",
         }
         assert (await site.get(SEGMENT, **fields)).status == 200
-    await until(lambda: node.serving.quality.meter.samples == 6)
+    await until(lambda: node.serving.health.survey.reports_read == 6)
     caps, place = node.serving.quality.agreement, ("mumbai", "jio")
     await until(lambda: place in caps.stats and caps.stats[place].sessions == 6)
     assert (caps.stats[place].kbps, caps.stats[place].stalls) == (2400, 1.0)

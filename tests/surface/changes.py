@@ -22,6 +22,8 @@ CHANGES = {
     "setting.cache.fill_timeout_s": "`cache.fill_timeout_s`",
     "value.config.cache.fill_timeout_s": "`cache.fill_timeout_s`",
     "metric edge_cache_prefetched_total": "`edge_cache_prefetched_total`",
+    "metric edge_quality_ignored_total": "`edge_quality_ignored_total`",
+    "metric edge_quality_overflowed_total": "`edge_quality_overflowed_total`",
     "metric edge_gossip_false_alarms_total": "`edge_gossip_false_alarms_total`",
     "answer GET /v1/cdns.cdns[].slow": "`slow`",
     "printed edge cdns --output json.cdns[].slow": "`slow`",

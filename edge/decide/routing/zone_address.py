@@ -6,15 +6,14 @@ gets viewers only if no other node can take them.
 
 import re
 from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
 from msgspec import structs
 
 from edge.decide.overload.policy import is_last_resort
 from edge.state.view import ClusterView, NodeView
-from edge.state.viewers.active import SAMPLE_SIZE, ViewerSample
-from edge.state.viewers.counts import HASHES
+from edge.state.viewers.counts import HASHES, LISTED_MAX
 
 _BUSY_LOAD = 0.5  # below this load a node keeps its whole weight
 _LOAD_BOUND = 1.1  # and also below this multiple of the mean load of its address
@@ -41,19 +40,19 @@ def merge_by_address(nodes: Sequence[NodeView]) -> list[NodeView]:
     return merged + [_merge(group) for group in groups.values()]
 
 
-def own_share(own: ViewerSample, others: Iterable[Collection[int]]) -> float | None:
+def own_share(own: Mapping[int, float], others: Iterable[Collection[int]]) -> float | None:
     """For how much each viewer counts at this node, so that the counts of all nodes add up to the distinct viewers.
 
     A viewer that n nodes have seen counts 1/n at each. This is the mean over a sample; None if that is empty.
 
     Args:
-        own: the sample of this node.
-        others: the hashes in the samples of the other nodes.
+        own: the hashes that this node lists, each with its `Client.weight`.
+        others: those that the other nodes list.
     """
     samples = [own, *others]
     # A sample has the viewers with the lowest hashes. So if it is full, it does not tell whether its node has seen a
     # viewer with a higher hash. Only viewers up to the lowest such bound are compared.
-    known_max = min((max(sample) for sample in samples if len(sample) >= SAMPLE_SIZE), default=HASHES)
+    known_max = min((max(sample) for sample in samples if len(sample) >= LISTED_MAX), default=HASHES)
     seen_by = Counter(viewer for sample in samples for viewer in dict.fromkeys(sample))  # how many nodes
     weights = {viewer: weight for viewer, weight in own.items() if viewer <= known_max}
     total = sum(weights.values())

@@ -4,26 +4,27 @@ The sum of the nodes' own counts is too high while viewers move, and if a proxy 
 
 A client is a session, or an address with a User-Agent, and may have several players. Each node lists the clients whose
 hash is below a common limit, and sends only sums for the rest. The lists show how many clients the nodes have in
-common, and the sums are scaled down by the same factor. A label is a client's stream, or the reason why it was refused.
+common, and how many have left or are new. The sums are scaled down by the same factor.
+A label is a client's stream, or the reason why it was refused.
 """
 
 import heapq
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Annotated
+from typing import Annotated, NamedTuple
 
 from msgspec import Meta, Struct
+from msgspec.structs import replace
 
 from edge.model import NO_HEALTH, Status, generation_of
 from edge.state.view import ClusterView, NodeView
-from edge.state.viewers.counts import HASHES, Amount, Client, Count, Selection, ViewerCounts
+from edge.state.viewers.counts import HASHES, Amount, Client, Count, Selection, ViewerCounts, limit_for
 from edge.state.viewers.players import count_players
 from edge.state.viewers.usage import OTHER
 
 EVERY_S = 2.0
 NODES_PER_S = 16  # a larger cluster is counted less often
 STREAMS_NAMED = 50
-LISTED = 512  # clients of the whole cluster; with more, the count is an estimate
 # After a node has gone, its viewers have so long to appear at others before the count falls.
 MOVE_S = 15.0
 _NOTICEABLE_SHARE = 0.01  # of all viewers
@@ -36,8 +37,9 @@ class Part(Struct):
     """What counts at one node. The parts of all nodes add up."""
 
     watching: Amounts = {}  # by stream
-    left: Amounts = {}  # those of them that are about to be forgotten at all nodes
     refused: Amounts = {}  # by reason
+    share: Amount = 1.0  # how much of each of its clients is there, and has not left
+    troubled_share: Amount = 1.0  # the same for those that are in trouble there
 
 
 class Census(Struct):
@@ -47,6 +49,8 @@ class Census(Struct):
     refused: Amounts = {}  # by reason
     counted: list[str] = []  # the nodes that have answered (see `_process`); in an idle cluster, all
     busy: list[str] = []  # those of them that have more than `_NOTICEABLE_SHARE` of all viewers
+    present: dict[str, list[int]] = {}  # by node: the hashes of its listed clients that have not left
+    below: int = HASHES  # the limit of these lists
 
     @property
     def by_stream(self) -> dict[str, int]:
@@ -62,6 +66,14 @@ class Census(Struct):
     def lacks_node_of(self, earlier: Census) -> bool:
         """Whether a node that was busy in the `earlier` census is missing from this one."""
         return not set(earlier.busy) <= set(self.counted)
+
+
+class _Share(NamedTuple):
+    """Of a listed client at one node."""
+
+    share: float
+    client: Client
+    is_counted: bool  # False while it is new at all nodes
 
 
 def interval_s(view: ClusterView) -> float:
@@ -81,28 +93,28 @@ def counted_nodes(view: ClusterView) -> list[NodeView]:
 
 
 def select(nodes: Sequence[NodeView], secret: int) -> Selection:
-    """The selection with which these nodes list about `LISTED` clients: of 5,120, the lowest tenth of all hashes."""
+    """The selection with which these nodes list about `SAMPLE_SIZE` clients together."""
     watching = sum(node.viewers for node in nodes)
     refused = sum(sum(_refused(node).values()) for node in nodes)
-    return Selection(secret, *(HASHES * LISTED // max(LISTED, count) for count in (watching, refused)))
+    return Selection(secret, limit_for(watching), limit_for(refused))
 
 
 def divide(counts: Mapping[str, ViewerCounts], share: float = 1.0) -> dict[str, Part]:
     """The part of each node. `share` is for how much a viewer counts if none is listed."""
-    watching, left = _distinct({node: count.watching for node, count in counts.items()}, share)
-    refused, _ = _distinct({node: count.refused for node, count in counts.items()}, 1.0)
-    return {node: Part(watching[node], left[node], refused[node]) for node in counts}
+    watching = _distinct({node: count.watching for node, count in counts.items()}, share)
+    refused = _distinct({node: count.refused for node, count in counts.items()}, 1.0)
+    return {node: replace(watching[node], refused=refused[node].watching) for node in counts}
 
 
-def add_up(view: ClusterView, parts: Mapping[str, Part]) -> Census:
+def add_up(view: ClusterView, parts: Mapping[str, Part], counts: Mapping[str, ViewerCounts]) -> Census:
     """The sums of the nodes' parts. A live node without a part counts with what it gossips, which names no stream.
 
     The `STREAMS_NAMED` largest streams keep their names. All others are added up as `OTHER`.
     """
+    nodes = [node for node in view.nodes if node.name in parts or node.alive]
     known = [
-        (node.member.zone, parts.get(node.name) or Part({OTHER: node.viewers}, {}, dict(_refused(node))))
-        for node in view.nodes
-        if node.name in parts or node.alive
+        (node.member.zone, parts.get(node.name) or Part({OTHER: node.viewers}, dict(_refused(node))))
+        for node in nodes
     ]
     totals = _sum(item for _, part in known for item in part.watching.items())
     refused = _sum(item for _, part in known for item in part.refused.items())
@@ -117,7 +129,12 @@ def add_up(view: ClusterView, parts: Mapping[str, Part]) -> Census:
     answered = [node for node in view.nodes if node.name in parts]
     busy = [_process(node) for node in answered if sum(parts[node.name].watching.values()) > noticeable]
     counted = list(map(_process, answered if counted_nodes(view) else view.alive))
-    return Census(streams, refused, counted, busy)
+    present = {node.name: list[int]() for node in nodes if node.load} | {
+        name: [client.hashed for client in count.watching.listed if _is_present(client)]
+        for name, count in counts.items()
+    }
+    below = min((count.watching.below for count in counts.values()), default=HASHES)
+    return Census(streams, refused, counted, busy, present, below)
 
 
 def bridge_restart(own: Part, census: Census, shown: Census, view: ClusterView) -> Part:
@@ -136,13 +153,13 @@ def bridge_restart(own: Part, census: Census, shown: Census, view: ClusterView) 
         stream: max(1.0, shown_viewers.get(stream, 0) / count) for stream, count in census.by_stream.items()
     }
     watching = {stream: viewers * factors.get(stream, 1.0) for stream, viewers in own.watching.items()}
-    return Part(watching, own.left, own.refused)
+    return replace(own, watching=watching)
 
 
-def _distinct(counts: Mapping[str, Count], share: float) -> tuple[dict[str, Amounts], dict[str, Amounts]]:
-    """By node and label: its part of the distinct players, and of those who have left.
+def _distinct(counts: Mapping[str, Count], share: float) -> dict[str, Part]:
+    """The part of each node, with its distinct players by label as `watching`.
 
-    A listed client is divided among the nodes that have seen it. If those of a node count 0.5 there on average, so
+    A listed client is divided among the nodes at which it is present. If those of a node count 0.5 there on average, so
     does each of its unlisted clients. `share` takes the place of that mean if no client is listed at all.
     """
     # Lists can be compared only up to the lowest of their limits. Clients above it become unlisted.
@@ -154,37 +171,51 @@ def _distinct(counts: Mapping[str, Count], share: float) -> tuple[dict[str, Amou
             sightings[client.hashed].append((node, client))
 
     # Divide the listed clients.
-    present = defaultdict[str, list[tuple[str, float]]](list)  # by node: labels and players
-    left = defaultdict[str, list[tuple[str, float]]](list)
-    shares = defaultdict[str, list[tuple[float, float]]](list)  # by node: a client's share, and its weight
-    left_shares = []  # the same of clients that have left a node; 0 if they have only moved
+    players_at = defaultdict[str, list[tuple[str, float]]](list)  # by node: labels and players
+    shares = {node: list[_Share]() for node in counts}
     for seen in sightings.values():
         clients = [client for _, client in seen]
         players = _players(clients)
-        has_left = all(client.has_left for client in clients)
+        is_counted = not all(client.is_new for client in clients)
         # A node that has only begun to serve an address has sent too little data to believe in all its viewers.
-        weight = max(client.weight for client in clients)
-        sizes = [sum(client.players.values()) or 1 for client in clients]
-        for (node, client), size in zip(seen, sizes, strict=True):
-            fraction = size / sum(sizes)
-            own = [(label, count * fraction * weight) for label, count in players.items()]
-            present[node] += own
-            left[node] += own if has_left else []
+        weight = is_counted * max(client.weight for client in clients)
+        for (node, client), fraction in zip(seen, _fractions(clients), strict=True):
+            players_at[node] += [(label, count * fraction * weight) for label, count in players.items()]
             # Further players of unlisted clients count in full. So the share is what remains for the first one.
-            first_player = sum(players.values()) * fraction - (size - 1)
-            shares[node].append((min(_CLIENT_MAX, max(0.0, first_player)), client.weight))
-            if client.has_left:
-                left_shares.append((fraction if has_left else 0.0, client.weight))
+            first_player = sum(players.values()) * fraction - (_size(client) - 1)
+            shares[node].append(_Share(min(_CLIENT_MAX, max(0.0, first_player)), client, is_counted))
 
     # Apply their mean shares to the rest.
-    usual_share = _mean([item for items in shares.values() for item in items], share)
-    left_share = _mean(left_shares, usual_share)
+    everywhere = [item for items in shares.values() for item in items]
+    usual_share = _mean(everywhere, share)
+    counted_share = _mean([item._replace(share=item.is_counted) for item in everywhere if item.share], 1.0)
+    parts = {}
     for node, count in counts.items():
         own_share = _mean(shares[node], usual_share)
         for label, rest in count.rest.items():
-            present[node].append((label, own_share * rest.clients + rest.further_players))
-            left[node].append((label, left_share * rest.left))
-    return {node: _sum(present[node]) for node in counts}, {node: _sum(left[node]) for node in counts}
+            players_at[node].append((label, counted_share * own_share * rest.clients + rest.further_players))
+        troubled_share = _mean([item for item in shares[node] if item.client.is_troubled], own_share)
+        parts[node] = Part(_sum(players_at[node]), {}, own_share, troubled_share)
+    return parts
+
+
+def _fractions(clients: list[Client]) -> list[float]:
+    """How much of one client is at each node that has seen it; nothing if it has left them all.
+
+    A client that has left a node in trouble is there only until it plays at another.
+    """
+    plays = any(not (client.has_left or client.is_troubled) for client in clients)
+    sizes = [_size(client) * (not client.has_left if plays else _is_present(client)) for client in clients]
+    return [size / (sum(sizes) or 1) for size in sizes]
+
+
+def _is_present(client: Client) -> bool:
+    """A player in trouble pauses between its attempts, so its silence does not mean that it has left."""
+    return client.is_troubled or not client.has_left
+
+
+def _size(client: Client) -> int:
+    return sum(client.players.values()) or 1
 
 
 def _players(clients: list[Client]) -> dict[str, int]:
@@ -197,9 +228,9 @@ def _players(clients: list[Client]) -> dict[str, int]:
     return {next(iter(latest.players)): max(1, len(sessions))}
 
 
-def _mean(weighted: list[tuple[float, float]], default: float) -> float:
-    total = sum(weight for _, weight in weighted)
-    return sum(value * weight for value, weight in weighted) / total if total else default
+def _mean(shares: list[_Share], default: float) -> float:
+    total = sum(item.client.weight for item in shares)
+    return sum(item.share * item.client.weight for item in shares) / total if total else default
 
 
 def _sum(amounts: Iterable[tuple[str, float]]) -> Amounts:

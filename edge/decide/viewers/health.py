@@ -1,7 +1,8 @@
 """The health of viewers: what one node reports, and the sums of the cluster.
 
-A place is a zone and a provider (ISP). Vanished viewers have stopped sending requests together, and have not appeared
-at another node (`edge.decide.viewers.vanished`).
+A place is a zone and a provider (ISP). Of the viewers whom a node has lost (`edge.decide.viewers.vanished`), those are
+in trouble who have given up without a picture (vanished) or whose node does not answer (unreachable). Nobody can tell
+how the others are: those who have stopped at once while all was well (silent), and those beyond a partition.
 
 The alert and the dashboards have the same thresholds.
 """
@@ -57,11 +58,16 @@ class ClusterHealth:
 
     total: Tally = field(default_factory=Tally)
     places: dict[ZoneIsp, Tally] = field(default_factory=dict)
-    watching: int = 0
     refused: Counter[str] = field(default_factory=Counter)  # by reason
     stuck_streams: dict[str, set[str]] = field(default_factory=dict)  # with the zones
     capped: Counter[Cap] = field(default_factory=Counter)
+    silent: Counter[str] = field(default_factory=Counter)  # by zone
     other_side: OtherSide = field(default_factory=OtherSide)
+
+    @property
+    def watching(self) -> int:
+        """The viewers who still send requests."""
+        return self.total.viewers - self.total.reasons["vanished"] - self.total.reasons[UNREACHABLE]
 
     @property
     def refused_share(self) -> float:
@@ -83,9 +89,8 @@ class ClusterHealth:
 
     def add(self, place: ZoneIsp, viewers: int, reasons: Mapping[str, int]) -> None:
         """Count viewers at a place."""
-        tally = self.places.setdefault(place, Tally())
-        tally.viewers += viewers
-        for counted in (tally, self.total):
+        for counted in (self.places.setdefault(place, Tally()), self.total):
+            counted.viewers += viewers
             counted.reasons += Counter(reasons)
 
 
@@ -97,14 +102,13 @@ def level_of(share: float, viewers: int) -> str:
 
 
 def by_place(
-    viewers: Mapping[tuple[str, str, State], float], own: ZoneIsp, vanished: int, viewers_min: int
+    viewers: Mapping[tuple[str, str, State], float], own: ZoneIsp, viewers_min: int
 ) -> tuple[PlaceHealth, ...]:
     """The health of one node's viewers by place. The first is the node's zone, which includes all unnamed places.
 
     Args:
         viewers: by zone, provider and state.
         own: the place of the node, for viewers whose place is unknown.
-        vanished: viewers of the node.
         viewers_min: smaller places are not named, because that could reveal a single viewer's data.
     """
     own_zone, own_isp = own
@@ -120,15 +124,16 @@ def by_place(
     for place, states in places.items():
         if place not in named:
             _add(rest, states)
-    return _health((own_zone, ""), rest, vanished), *(_health(place, places[place], 0) for place in named)
+    return _health((own_zone, ""), rest), *(_health(place, places[place]) for place in named)
 
 
 def cluster_health(
-    view: ClusterView, unreachable: Mapping[str, int], now: float, cut_off: Container[str] = ()
+    view: ClusterView, unreachable: Mapping[str, int], watching: int, now: float, cut_off: Container[str] = ()
 ) -> ClusterHealth:
     """Add up the reports of all live nodes, and the vanished viewers of the others, which are given by node.
 
     The nodes in `cut_off` are beyond a partition, so it is unknown whether their viewers are in trouble.
+    `watching` is from the census. It counts if it is higher, because nodes whose viewers are well report seldom.
     """
     me = view.me
     sums = ClusterHealth()
@@ -143,17 +148,16 @@ def cluster_health(
         is_in_other_region = view.regions and me and node.member.region != me.member.region
         if not node.alive or is_in_other_region:
             continue
-        sums.watching += node.viewers
         health = node.quality.health if node.quality and now - node.quality.at < FRESH_S else NO_HEALTH
         for place in health.places:
             sums.add((place.zone, place.isp), place.viewers, place.troubled)
+            sums.silent += Counter({place.zone: place.silent})
         sums.refused += Counter(health.refused)
         for cap in health.capped:
             sums.capped[Cap(cap.kbps, cap.reason, (cap.zone, cap.isp))] += cap.viewers
         for stream in health.stuck_streams:
             sums.stuck_streams.setdefault(stream, set()).add(node.member.zone)
-    # Vanished viewers are in no node's load, so they are added to the total.
-    sums.total.viewers = sums.watching + sums.total.reasons["vanished"] + sums.total.reasons[UNREACHABLE]
+    sums.total.viewers += max(0, watching - sums.watching)
     return sums
 
 
@@ -166,9 +170,7 @@ def _troubled(states: Mapping[State, float]) -> float:
     return sum(count for state, count in states.items() if state.is_trouble)
 
 
-def _health(place: ZoneIsp, states: Mapping[State, float], vanished: int) -> PlaceHealth:
+def _health(place: ZoneIsp, states: Mapping[State, float]) -> PlaceHealth:
     counted = (State.LATE, State.STUCK, State.FAILED, State.RECOVERED)
     late, stuck, failed, recovered = (round(states.get(state, 0)) for state in counted)
-    return PlaceHealth(
-        *place, round(sum(states.values())) + vanished, late, stuck, failed, vanished, recovered
-    )
+    return PlaceHealth(*place, round(sum(states.values())), late, stuck, failed, recovered=recovered)

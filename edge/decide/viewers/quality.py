@@ -17,6 +17,7 @@ from edge.model import PlaceQuality, Quality
 from edge.state.places import ZoneIsp
 from edge.state.reports import Report
 from edge.state.view import ClusterView
+from edge.state.viewers.quality import weighted_quantile
 
 FRESH_S = 30.0  # older reports do not count; nodes send one at least every 10 s
 SETTLE_S = 15.0  # minimum time between two cuts: players follow after some seconds, and old stalls must fade
@@ -200,22 +201,12 @@ def _combine(reports: list[PlaceQuality], stalled_viewers: float) -> PlaceStats:
     return PlaceStats(
         sessions=round(sum(report.sessions * (1 - report.elsewhere / 1000) for report in reports)),
         kbps=bitrate_sum / bitrate_sessions if bitrate_sessions else 0.0,
-        reach_kbps=_weighted_median(
-            [(report.reach_kbps, report.sessions) for report in reports if report.reach_kbps]
+        reach_kbps=weighted_quantile(
+            [(report.reach_kbps, report.sessions) for report in reports if report.reach_kbps], 0.5
         ),
         stalls=sum(report.stalls * report.sessions for report in reports) / (sessions or 1) / 1000,
         stalled_viewers=stalled_viewers,
     )
-
-
-def _weighted_median(values: list[tuple[int, int]]) -> float:
-    """Median of (value, weight) pairs; 0 if there are none."""
-    remaining = sum(weight for _, weight in values) / 2
-    for value, weight in sorted(values):
-        remaining -= weight
-        if remaining <= 0:
-            return value
-    return 0.0
 
 
 def _lower_cap(cap_kbps: int, stats: PlaceStats, ladder_kbps: tuple[int, ...]) -> int:

@@ -8,7 +8,7 @@ from dataclasses import KW_ONLY, dataclass
 from functools import lru_cache
 
 from edge.cache.tracks import Tracks
-from edge.http.cmcd import FIELDS, parse, session_id
+from edge.http.cmcd import FIELDS, session_id
 from edge.http.keys import Kind, kind_of, path_of
 from edge.http.request import Request
 from edge.http.response import DEGRADED
@@ -22,10 +22,9 @@ from edge.public.counting import RequestCounter
 from edge.public.viewers.finished import Finished
 from edge.public.viewers.geo import Locator
 from edge.public.viewers.health import SURVEY_EVERY_S, HealthMeter, Survey
-from edge.public.viewers.quality import Sampler, sample_of
 from edge.public.viewers.request_log import RequestLog
 from edge.state.overload.traffic import CLIENTS_MIN, Batch
-from edge.state.viewers.active import Sampling, Viewers, ViewerSample
+from edge.state.viewers.active import Viewers
 from edge.state.viewers.players import StreamObject
 from edge.state.viewers.sent_bytes import SentBytes
 from edge.state.viewers.token_use import TokenUse
@@ -113,7 +112,6 @@ class LogCounter:
     own_user_agent: str  # of requests that the node sends to nginx; they are not counted
     viewer_address: Callable[[str, str], str]  # finds it from that of the sender and the header of proxies
     locator: Locator  # finds the places of viewers
-    sampler: Sampler | None  # selects the CMCD data that are evaluated; None: none are
     request_log: RequestLog | None = None  # gets all requests of viewers; None: there is none
     _: KW_ONLY
     durations: Callable[[], Mapping[str, float]] = dict  # see `HealthMeter`
@@ -124,7 +122,6 @@ class LogCounter:
         self.traffic = ReportedTraffic()
         self.health = HealthMeter(self.traffic.viewers, self.locator, self.durations)
         self.requests = RequestCounter(self.traffic, self.health, self.tracks or Tracks())
-        self._viewer_sample = ViewerSample()
         self._survey = Survey()
         self._surveyed_at = -math.inf
         self._report = WorkerReport()
@@ -146,15 +143,10 @@ class LogCounter:
                 self.requests.on_refused(done.viewer, done.address, done.user_agent, DEGRADED)
             if not line.is_counted:
                 continue
-            if self.requests.count(done, now) and (done.cmcd or line.cmcd_request or line.cmcd_session):
-                self._sample(done, now)
+            self.requests.count(done, now)
             if line.service and line.cache_status in HITS and done.is_served:
                 hits, size_bytes = self._report.service_hits.get(done.service, (0, 0))
                 self._report.service_hits[done.service] = (hits + 1, size_bytes + done.size_bytes)
-
-    def sample_viewers(self, sampling: Sampling) -> None:
-        """Put a new `Viewers.sample` into the next reports."""
-        self._viewer_sample = self.traffic.viewers.sample(sampling, time.monotonic())
 
     def take_report(self, is_stuck: Callable[[str], bool] = lambda _: False) -> WorkerReport:
         """What was counted since the last call. For `is_stuck`, see `HealthMeter.survey`."""
@@ -164,7 +156,6 @@ class LogCounter:
             self._survey = self.health.survey(is_stuck, now)
             self._surveyed_at = now
         report.survey = self._survey
-        report.viewer_sample = self._viewer_sample
         report.counts = self.counts.take()
         self.traffic.add_to(report, now)
         return report
@@ -181,11 +172,6 @@ class LogCounter:
             line.status, line.sent_cache_status, line.size_bytes, line.cmcd, headers, line.byte_range,
             line.key_reference, line.ended_s - line.duration_s, line.ended_s,
         )  # fmt: skip
-
-    def _sample(self, done: Finished, now: float) -> None:
-        is_sampled = self.sampler and self.sampler.selects_next(now)
-        if is_sampled and (sample := sample_of(parse(done.cmcd, done.cmcd_fields), done.address)):
-            self._report.samples.append((self.locator.place_of_address(done.address), sample))
 
 
 def _highest(counts: dict[str, int], size_max: int) -> dict[str, int]:

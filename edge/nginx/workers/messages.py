@@ -37,11 +37,8 @@ from edge.public.playlists.uri_tokens import UriTokens
 from edge.public.viewers.health import Survey
 from edge.state.overload.session_queue import Arrivals
 from edge.state.overload.traffic import Batch
-from edge.state.places import Place
 from edge.state.view import ClusterView
-from edge.state.viewers.active import Sampling, ViewerSample
-from edge.state.viewers.counts import Selection, ViewerCounts
-from edge.state.viewers.quality import Sample
+from edge.state.viewers.counts import Sampling, Selection, ViewerCounts
 from edge.state.viewers.token_use import Addresses, KeySessions
 from edge.wire.keys import KeyRing
 
@@ -147,7 +144,7 @@ class Watched(NamedTuple):
     requests: dict[str, int]
 
 
-Order = PurgeOrder | PurgeLog | StreamNames | TrackLinks | StreamMoved | Watched | Sampling
+Order = PurgeOrder | PurgeLog | StreamNames | TrackLinks | StreamMoved | Watched
 
 
 class Update(NamedTuple):
@@ -184,6 +181,7 @@ class CountViewers(Call[ViewerCounts]):
     """To a worker: see `HealthMeter.count`."""
 
     selection: Selection
+    sampling: Sampling
 
 
 @dataclass(frozen=True, slots=True)
@@ -283,11 +281,9 @@ class WorkerReport:
     lag_s: float = 0.0
     is_log_full: bool = False  # nginx cannot write to its access log
     arrived: list[str] = field(default_factory=list)  # some of the new viewers
-    viewer_sample: ViewerSample = field(default_factory=dict)  # as of the last `Sampling`
     survey: Survey = field(default_factory=Survey)  # the latest one
     batch: Batch = field(default_factory=Batch)
     watched: dict[str, int] = field(default_factory=dict)  # requests for segments, by folder/
-    samples: list[tuple[Place, Sample]] = field(default_factory=list)
     service_hits: dict[str, tuple[int, int]] = field(default_factory=dict)  # number and bytes, by name
     counts: Counts = field(default_factory=Counts)
     arrivals: Arrivals = field(default_factory=Arrivals)

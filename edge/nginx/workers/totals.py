@@ -16,7 +16,6 @@ from edge.nginx.workers.counts import Counts, add_by_label
 from edge.nginx.workers.messages import Watched, WorkerReport
 from edge.public.authorization import Authorizer
 from edge.public.overload.protection import Overload
-from edge.public.viewers.quality import QualityMonitor
 from edge.state.bounded import BoundedDict
 from edge.state.overload.traffic import Traffic
 from edge.state.smoothing import DecayingSum
@@ -36,7 +35,6 @@ class Totals:
     overload: Overload  # gets the numbers of new sessions and of refused recordings
     authorizer: Authorizer  # counts tokens and refused viewers
     _: KW_ONLY
-    quality: QualityMonitor  # gets CMCD data
     edits: Counter[str]  # see `Editor.counts`
     log_lines: dict[str, int]  # counts the lines of the access log, by result
     observer: Observer  # counts spans
@@ -109,8 +107,6 @@ class Totals:
         self._media_followers.add(report.counts.media_followers, now)
         if self._media_followers.rate(now) >= CROWD_RATE:
             self._crowded_until = now + _CROWDED_S
-        for place, sample in report.samples:
-            self.quality.add(place, sample)
         services = self.cache.services
         for name, (hits, size_bytes) in report.service_hits.items():
             if counters := services.counters.get(name) if name else services.others:

@@ -61,11 +61,9 @@ from edge.public.objects import ObjectPhases
 from edge.public.parser import RequestParser
 from edge.public.viewers.geo import Locator
 from edge.public.viewers.proxies import Proxies
-from edge.public.viewers.quality import SAMPLES_PER_S, Sampler
 from edge.public.viewers.request_log import RequestLog
 from edge.state.overload.session_queue import SessionQueue
 from edge.state.overload.traffic import Batch
-from edge.state.viewers.active import Sampling
 
 if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
     from edge.nginx.workers.access import WorkerAccess
@@ -145,7 +143,6 @@ class Worker:
         folder = SharedFolder(Path(config.nginx.folder))
         self._log = AccessLog(folder.access_log_of(setup.number))
         self._flags = FlagFiles(folder)
-        sampler = Sampler(SAMPLES_PER_S) if config.quality.enabled else None
         self._log_lines = dict.fromkeys(RESULTS, 0)
         self._reported_lines = dict.fromkeys(RESULTS, 0)
         self._request_log = (
@@ -155,7 +152,6 @@ class Worker:
             setup.own_user_agent,
             Proxies(config.routing).viewer_address,
             self._locator,
-            sampler,
             self._request_log,
             durations=lambda: self._local.snapshot.durations,
             tracks=self._local.cache.streams.tracks,
@@ -293,8 +289,8 @@ class Worker:
                 return self._counter.traffic.tokens.addresses(token_ids, time.monotonic())
             case CountKeySessions():
                 return self._counter.traffic.tokens.sessions(time.monotonic())
-            case CountViewers(selection):
-                return self._counter.health.count(selection, time.monotonic())
+            case CountViewers(selection, sampling):
+                return self._counter.health.count(selection, sampling, time.monotonic())
             case Prewarm(target, options):
                 result = await self._responder.prewarm(target, options)
                 # The workers of its segments need to know that they are listed.
@@ -314,10 +310,7 @@ class Worker:
         if update.rules:
             self._use(update.rules)
         for order in update.orders:
-            if isinstance(order, Sampling):
-                self._counter.sample_viewers(order)
-            else:
-                self._local.carry_out(order)
+            self._local.carry_out(order)
         self._main.on_applied(update)
 
     def _use(self, rules: Rules) -> None:
@@ -327,8 +320,6 @@ class Worker:
             self._has_started.set()
         if rules.sites != self._locator.sites:
             self._locator.set_sites(rules.sites)
-        if self._counter.sampler:
-            self._counter.sampler.per_s = max(1, SAMPLES_PER_S // rules.workers)
 
     async def _count(self) -> None:
         """Read the log and report. While the log has a backlog, requests and reports still have their turns."""

@@ -59,7 +59,7 @@ class BitrateFinder:
             clients = Counter(map(self._stream_of, self.overload.session_bitrates.targets(now - _KNOWN_S)))
             unknown = [
                 (viewers, stream)
-                for stream, viewers in self.census.own.watching.items()
+                for stream, viewers in self.census.requested.items()
                 if stream != OTHER
                 and clients[stream] < min(CLIENTS_MIN, viewers)
                 and now >= self._due_at.get(stream, -math.inf)
@@ -67,7 +67,7 @@ class BitrateFinder:
             if unknown:
                 await self._ask(*max(unknown))
 
-    async def _ask(self, viewers: float, stream: str) -> None:
+    async def _ask(self, viewers: int, stream: str) -> None:
         answers = await self.queries.ask_some(_QUESTION, quote(stream), _Answer)
         known = [answer for answer in answers if all(answer.range_kbps)]
         now = time.monotonic()
@@ -75,7 +75,7 @@ class BitrateFinder:
         if not known:
             return
         answer = sorted(known, key=lambda answer: answer.range_kbps)[(len(known) - 1) // 2]  # the median
-        self.overload.session_bitrates.add_remote(stream, answer.range_kbps, math.ceil(viewers), now)
+        self.overload.session_bitrates.add_remote(stream, answer.range_kbps, viewers, now)
         for target, ladder in answer.ladders.items():
             self.overload.ladders.learn(target, ladder)
 

@@ -92,7 +92,7 @@ class BandwidthLearner:
         # A cap because players stall may be due to the full link. Unlike the others, it does not hold the rate.
         caps = self.overload.caps
         is_capped = any(cap.reason != CapReason.QUALITY for cap in caps.at((caps.zone, "")))
-        waiting, slowed = learning.slowed_shares(self.health.slowdowns, self.gossip.member.isp)
+        waiting, slowed = learning.slowed_shares(self.health.survey.slowdowns, self.gossip.member.isp)
         return Reading(
             kbps=sent_kbit / elapsed_s,
             viewers=traffic.viewer_count(now),

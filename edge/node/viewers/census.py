@@ -8,10 +8,11 @@ all nodes add up to the census.
 """
 
 import asyncio
+import hmac
 import math
 import random
-import secrets
 import time
+from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -36,8 +37,7 @@ from edge.node.member_queries import MemberQueries
 from edge.public.port.front import FrontCache
 from edge.public.viewers.health import HealthMeter
 from edge.state.overload.traffic import Traffic
-from edge.state.viewers.active import LEFT_AFTER_S, VIEWER_TTL_S
-from edge.state.viewers.counts import Count, Selection, ViewerCounts
+from edge.state.viewers.counts import Count, Sampling, Selection, ViewerCounts
 from edge.state.viewers.usage import Usage
 
 _RESULT = "census"
@@ -45,8 +45,6 @@ _COUNTS = "counts"
 _CLOCK_ERROR_S = 0.2  # between nodes; with more, a node gets the result of the interval before
 _TIMEOUT_SHARE = 0.75  # of an interval, for the counts
 _MISSED_MAX = 2  # for so many intervals a node keeps its part, while another one takes over
-# For so long a viewer still counts after it has left, which is about a second after its last request.
-_AFTER_LEAVING_S = VIEWER_TTL_S - 1
 
 
 class _Result(NamedTuple):
@@ -68,22 +66,28 @@ class CensusTaker:
     def __post_init__(self) -> None:
         self._name = self.gossip.member.name
         self.cluster = Census()  # the census that is shown
+        self.latest = Census()  # it is newer while the viewers of a lost node move
         self.own = Part()  # this node's part of it
-        self._secret = secrets.randbits(32)  # salts the hash that selects the sampled clients
+        self.requested = Counter[str]()  # this node's clients by stream, also the new ones
         self._complete_at = -math.inf  # when `cluster` was last replaced by a new census
         self._missed = 0  # intervals in a row without a part
-        self._own_at = time.monotonic()  # when `own` was set
         self._reported_at = time.monotonic()  # when `on_usage` was last told
         self._collecting = asyncio.Lock()  # held while this node asks all others for their counts
         self._collected_in = -1  # the number of the interval in which it last did
         self._collected = (Census(), dict[str, Part]())  # the result, with the part of each node
         self.queries.handlers[_RESULT] = lambda name: self._result_for(unquote(name))
-        self.queries.handlers[_COUNTS] = lambda numbers: self._count(Selection(*map(int, numbers.split(","))))
+        self.queries.handlers[_COUNTS] = lambda numbers: self.count(Selection(*map(int, numbers.split(","))))
 
     @property
     def replaces_gossip(self) -> bool:
-        """Whether `cluster` has the better totals. Gossip is newer, and as good with one node or very many."""
-        return len(self.cluster.counted) > 1 and interval_s(self.gossip.view()) == EVERY_S
+        """Whether `cluster` has the better totals. A very large cluster is counted seldom, so gossip is newer."""
+        return bool(self.cluster.counted) and interval_s(self.gossip.view()) == EVERY_S
+
+    @property
+    def secret(self) -> int:
+        """See `Selection`. All nodes must hash alike, so it is derived from a key of the cluster."""
+        key = min(self.gossip.keys.ring.keys)  # it changes at most once in a rotation
+        return int.from_bytes(hmac.digest(key, b"samples of viewers", "sha256")[:4])
 
     @property
     def watching(self) -> int:
@@ -102,6 +106,15 @@ class CensusTaker:
             await asyncio.sleep(every_s - self._wall_s() % every_s + offset_s)
             await self._update(every_s)
 
+    async def count(self, selection: Selection) -> ViewerCounts:
+        """The viewers of all processes of this node."""
+        sampling = Sampling(self.traffic.viewers.share, self.secret)
+        counts = await self.front.count_viewers(selection, sampling) if self.front else []
+        counts.append(self.meter.count(selection, sampling, time.monotonic()))
+        total = ViewerCounts(*map(Count.merge, zip(*counts, strict=True)))
+        self.requested = total.watching.clients()
+        return total
+
     def report_usage(self) -> None:
         """Give `on_usage` what viewers have watched since the last call."""
         now = time.monotonic()
@@ -113,14 +126,15 @@ class CensusTaker:
         """Get the result of this interval. A node that has been left out for too long counts its viewers alone."""
         result = await self._ask(every_s + 1)
         view = self.gossip.view()
-        self._set_cluster(result.census if result else add_up(view, {self._name: self.own}))
+        self._set_cluster(result.census if result else add_up(view, {self._name: self.own}, {}))
+        self.latest = result.census if result else self.latest
         if result and result.own:
             self._missed = 0
             self._set_own(bridge_restart(result.own, result.census, self.cluster, view))
         else:
             self._missed += 1
         if self._missed > _MISSED_MAX:
-            counts = {self._name: await self._count(Selection())}
+            counts = {self._name: await self.count(select(view.alive, self.secret))}
             self._set_own(divide(counts, self.traffic.viewers.share)[self._name])
 
     async def _ask(self, timeout_s: float) -> _Result | None:
@@ -141,20 +155,8 @@ class CensusTaker:
             self.cluster = replace(self.cluster, refused=census.refused)
 
     def _set_own(self, own: Part) -> None:
-        """Use a new part from now on, and correct the usage that was reported for the former one.
-
-        Viewers still count for `_AFTER_LEAVING_S` after they have left. That time is reported as negative usage.
-        """
-        self.report_usage()
-        now = time.monotonic()
-        if self.own.left:
-            # A viewer shows as having left only for the last 2 s before they are forgotten. So a count finds those who
-            # have left within 2 s. If the part was in use for 10 s, five times as many have left.
-            factor = (now - self._own_at) / (VIEWER_TTL_S - LEFT_AFTER_S)
-            viewers = {stream: -factor * left for stream, left in self.own.left.items()}
-            self.on_usage(Usage(self._wall_s() - _AFTER_LEAVING_S, self._wall_s(), viewers, {}))
+        self.report_usage()  # of the former part
         self.own = own
-        self._own_at = now
 
     async def _result_for(self, node: str) -> _Result:
         """The result for a node. The first question in an interval collects the counts, and later ones share them."""
@@ -171,21 +173,15 @@ class CensusTaker:
         view = self.gossip.view()
         nodes = counted_nodes(view)
         others = [node for node in nodes if node.name != self._name]
-        # A single node has nothing to compare, so it uses the empty selection, which lists no client.
-        selection = select(nodes, self._secret) if others else Selection()
+        selection = select(nodes, self.secret)
         numbers = ",".join(map(str, selection))
         own, answers = await asyncio.gather(
-            self._count(selection),
+            self.count(selection),
             self.queries.ask(others, _COUNTS, numbers, ViewerCounts, _TIMEOUT_SHARE * interval_s(view)),
         )
-        parts = divide({self._name: own} | answers, self.traffic.viewers.share)
-        return add_up(self.gossip.view(), parts), parts
-
-    async def _count(self, selection: Selection) -> ViewerCounts:
-        """The viewers of all processes of this node."""
-        counts = await self.front.count_viewers(selection) if self.front else []
-        counts.append(self.meter.count(selection, time.monotonic()))
-        return ViewerCounts(*map(Count.merge, zip(*counts, strict=True)))
+        counts = {self._name: own} | answers
+        parts = divide(counts, self.traffic.viewers.share)
+        return add_up(self.gossip.view(), parts, counts), parts
 
     def _wall_s(self) -> float:
         return self.gossip.wall_s(time.monotonic())

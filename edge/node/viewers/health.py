@@ -1,7 +1,6 @@
 """Adds up the health of this node's viewers, and sends it to the cluster. Its work does not grow with their number.
 
-A place is a zone and a provider (ISP). A path is the network between a place and this node. Vanished viewers have
-stopped sending requests together, and have not appeared at another node.
+A place is a zone and a provider (ISP). A path is the network between a place and this node.
 """
 
 import asyncio
@@ -11,14 +10,25 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Mapping
 from dataclasses import KW_ONLY, dataclass
 
+from msgspec.structs import replace
+
 from edge.cache.base import NodeCache
 from edge.decide.routing.reroutes import Reroutes
 from edge.decide.viewers.health import ClusterHealth, by_place, cluster_health
 from edge.decide.viewers.path_quality import path_reports, sum_paths
-from edge.decide.viewers.vanished import TROUBLED_SHARE, VanishedViewers
+from edge.decide.viewers.vanished import FAILING_SHARE, VanishedViewers
 from edge.gossip import GossipNode
 from edge.http.keys import path_of
-from edge.model import NO_HEALTH, PATH_MAX_BYTES, STUCK_STREAMS_TOLD, CappedViewers, PathQuality, ViewerHealth
+from edge.http.response import FULL
+from edge.model import (
+    NO_HEALTH,
+    PATH_MAX_BYTES,
+    STUCK_STREAMS_TOLD,
+    CappedViewers,
+    PathQuality,
+    Quality,
+    ViewerHealth,
+)
 from edge.node.viewers.census import CensusTaker
 from edge.public.overload.protection import Overload
 from edge.public.port.front import FrontCache
@@ -26,8 +36,8 @@ from edge.public.routing.steering_reports import RerouteReports
 from edge.public.viewers.health import SURVEY_EVERY_S, HealthMeter, Survey, add_surveys
 from edge.state.bounded import BoundedDict
 from edge.state.places import ZoneIsp
+from edge.state.viewers.quality import quality_of
 from edge.state.viewers.session_health import State
-from edge.state.viewers.slowdown import Slowdown
 
 _ENDED_SHARE = 0.25  # of the viewers; if their stream has ended, nobody counts as vanished
 _ENDED_FOR_S = 30.0
@@ -59,11 +69,11 @@ class HealthMonitor:
         self._vanished = VanishedViewers()
         self._ended_at = -math.inf  # when the streams of `_ENDED_SHARE` of the viewers had last ended
         self._place = self.gossip.member.zone, self.gossip.member.isp
-        self.own = ViewerHealth(by_place({}, self._place, 0, self.viewers_min))  # this node's latest report
+        self.own = ViewerHealth(by_place({}, self._place, self.viewers_min))  # this node's latest report
         self.unreachable: dict[str, int] = {}  # viewers who have vanished with other nodes, by node
         self.streams: dict[str, bool] = {}  # live stream → whether it advances
-        self.slowdowns: Mapping[str, Slowdown] = {}  # of this node's viewers, by provider
-        self.refusals_overflowed = 0  # refusals that were not counted, because a table was full
+        self.survey = Survey()  # the latest, of all processes
+        self.quality: Quality = ()  # what the players of this node report
 
     async def run(self, is_leaving: Callable[[], bool]) -> None:
         """Update every `SURVEY_EVERY_S` until cancelled."""
@@ -77,33 +87,38 @@ class HealthMonitor:
         name_of = self.cache.streams.name_of
         self.streams = {name: name not in stuck for name in sorted({*self.cache.live_streams(), *stuck})}
         own = self.meter.survey(lambda playlist: name_of(playlist) in stuck, now)
-        survey = add_surveys([own, *(self.front.surveys() if self.front else ())])
-        self.refusals_overflowed = survey.overflowed
-        self.slowdowns = survey.slowdowns
-        if survey.share(lambda state: state is State.ENDED) >= _ENDED_SHARE:
-            self._ended_at = now
-        self.unreachable = self._vanished.update(
-            self.gossip.view(),
-            now,
-            is_troubled=survey.share(lambda state: state.is_trouble) >= TROUBLED_SHARE,
-            may_lose=is_leaving or now < self._ended_at + _ENDED_FOR_S,
-        )
+        survey = self.survey = add_surveys([own, *(self.front.surveys() if self.front else ())])
+        self.quality = quality_of(survey.reports, self._place, self.viewers_min, self.meter.viewers.share)
+        # The census knows which viewers have left, and which also count at other nodes.
+        part = self.census.own
+        viewers = {
+            (zone, isp, state): count * (part.troubled_share if state.is_trouble else part.share)
+            for (zone, isp, state), count in survey.viewers.items()
+        }
+        own_zone, *others = by_place(viewers, self._place, self.viewers_min)
+        if missing := self._find_missing(survey, now, is_leaving=is_leaving):
+            if self._vanished.have_given_up:
+                own_zone = replace(own_zone, viewers=own_zone.viewers + missing, vanished=missing)
+            else:
+                own_zone = replace(own_zone, silent=missing)
         self._note_partition(now)
-        vanished = self.unreachable.pop(self.gossip.member.name, 0)  # this node reports its own
         stuck_names = [name for name in sorted(stuck) if len(name.encode()) <= PATH_MAX_BYTES]
         self.own = ViewerHealth(
-            by_place(survey.viewers, self._place, vanished, self.viewers_min),
+            (own_zone, *others),
             dict(survey.refused),
             tuple(stuck_names[:STUCK_STREAMS_TOLD]),
             self._paths(survey, now),
-            self._capped(survey),
+            self._capped(viewers),
         )
-        has_content = survey.viewers or survey.refused or vanished or stuck_names or self.own.paths
+        has_content = survey.viewers or survey.refused or missing or stuck_names or self.own.paths
         self.gossip.set_health(self.own if has_content else NO_HEALTH, now)
 
     def cluster(self) -> ClusterHealth:
         """The sums of all nodes. Refused viewers come from the census if possible, which counts each only once."""
-        sums = cluster_health(self.gossip.view(), self.unreachable, time.monotonic(), self._cut_off_until)
+        watching = self.census.latest.watching
+        sums = cluster_health(
+            self.gossip.view(), self.unreachable, watching, time.monotonic(), self._cut_off_until
+        )
         if self.census.replaces_gossip:
             refused = self.census.cluster.refused
             rounded = Counter({reason: round(viewers) for reason, viewers in refused.items()})
@@ -115,16 +130,30 @@ class HealthMonitor:
         """This node's part of the refused viewers, by reason. The parts of all nodes add up."""
         return self.census.own.refused if len(self.gossip.view().alive) > 1 else self.own.refused
 
+    def _find_missing(self, survey: Survey, now: float, *, is_leaving: bool) -> int:
+        """Update `unreachable`, and return the viewers whom this node itself has lost."""
+        if survey.share(State.ENDED) >= _ENDED_SHARE:
+            self._ended_at = now
+        self.unreachable = self._vanished.update(
+            self.gossip.view(),
+            self.census.latest,
+            now,
+            is_failing=survey.share(State.STUCK, State.FAILED) >= FAILING_SHARE,
+            may_lose=is_leaving or now < self._ended_at + _ENDED_FOR_S,
+            refused=sum(survey.refused.values()) - survey.refused.get(FULL, 0),
+        )
+        return self.unreachable.pop(self.gossip.member.name, 0)
+
     def _note_partition(self, now: float) -> None:
         self._cut_off_until = {name: until for name, until in self._cut_off_until.items() if now < until}
         if partition := self.gossip.view().partition:
             self._cut_off_until |= dict.fromkeys(partition.lost, now + _AFTER_PARTITION_S)
 
-    def _capped(self, survey: Survey) -> tuple[CappedViewers, ...]:
+    def _capped(self, by_state: Mapping[tuple[str, str, State], float]) -> tuple[CappedViewers, ...]:
         """How many viewers have each cap. Those whose place is unknown count for that of this node."""
         own_zone, own_isp = self._place
         viewers = defaultdict[ZoneIsp, float](float)
-        for (zone, isp, _), count in survey.viewers.items():
+        for (zone, isp, _), count in by_state.items():
             viewers[zone or own_zone, isp or own_isp] += count
         return self._caps.count_viewers(viewers, self._caps_of_streams())
 

@@ -7,9 +7,9 @@ their overlap follows the node's share: 0.5 if each of its viewers also uses one
 """
 
 import asyncio
-import hmac
 import math
 import time
+from collections.abc import Container
 from dataclasses import dataclass
 from typing import Annotated, NamedTuple
 
@@ -19,10 +19,10 @@ from edge.decide.overload.caps import CapReason
 from edge.decide.routing.zone_address import own_share, sharing_address
 from edge.gossip import GossipNode
 from edge.node.member_queries import MemberQueries
+from edge.node.viewers.census import CensusTaker
 from edge.public.overload.protection import Overload
-from edge.public.port.front import FrontCache
-from edge.state.overload.traffic import Traffic
-from edge.state.viewers.active import SAMPLE_SIZE, Sampling, ViewerSample
+from edge.state.viewers.active import Viewers
+from edge.state.viewers.counts import HASHES, LISTED_MAX, Selection
 
 EVERY_S = 1.0
 ASKED_MAX = 8  # nodes in one round; in a larger zone they take turns
@@ -34,29 +34,28 @@ _SPREAD_SHARE = 0.9  # below this share, the viewers of this node use others as 
 
 
 class _Answer(msgspec.Struct):
-    hashes: Annotated[list[int], msgspec.Meta(max_length=SAMPLE_SIZE)]
+    hashes: Annotated[list[int], msgspec.Meta(max_length=LISTED_MAX)]
     cap_kbps: Annotated[int, msgspec.Meta(gt=0)] | None  # that the node has set because of its own shortage
 
 
 class _Known(NamedTuple):
     at: float
     answer: _Answer
-    own_before: ViewerSample  # this node's sample of the round before
+    own_before: Container[int]  # this node's sample of the round before
 
 
 @dataclass(eq=False, repr=False)
 class SharedViewers:
     """Compares this node's viewers with those of the others."""
 
-    gossip: GossipNode  # has the state of the cluster, and its keys
+    gossip: GossipNode  # has the state of the cluster
     queries: MemberQueries  # asks the other members
-    traffic: Traffic  # counts viewers
+    census: CensusTaker  # lists the viewers of this node
+    viewers: Viewers  # gets the share
     overload: Overload  # has the bitrate caps
-    front: FrontCache | None  # counts viewers too, if there is one
 
     def __post_init__(self) -> None:
-        self.share = 1.0  # for how much each viewer counts here
-        self._sample = ViewerSample()  # this node's latest sample
+        self._sample = dict[int, float]()  # the hashes that this node has listed last, with their weights
         self._known: dict[str, _Known] = {}  # node → its latest answer
         self._asked_at: dict[str, float] = {}  # node → when it was last asked
         self.queries.handlers[_QUESTION] = self._answer
@@ -69,21 +68,22 @@ class SharedViewers:
     async def _compare(self) -> None:
         """One round: take a sample, ask others for theirs, and conclude the share and the common bitrate cap."""
         earlier = self._sample
-        self._take_sample()
+        count = await self.census.count(Selection(self.census.secret, HASHES))
+        self._sample = {client.hashed: client.weight for client in count.watching.listed}
         await self._ask_others(earlier, time.monotonic())
         known = self._known.values()
         answers = [other.answer for other in known]
         # Viewers who came after the oldest answer would seem to use only this node, so they get no weight.
         settled = min(known, key=lambda other: other.at).own_before if known else earlier
         own = {viewer: weight if viewer in settled else 0.0 for viewer, weight in self._sample.items()}
-        self.share = own_share(own, [answer.hashes for answer in answers]) or self.share
+        self.viewers.share = own_share(own, [answer.hashes for answer in answers]) or self.viewers.share
         # If this node's viewers also use others, it applies the lowest cap of these, so that they get one cap.
         caps = [answer.cap_kbps for answer in answers if answer.cap_kbps]
         self.overload.caps.set_for_node(
-            CapReason.SHARED, min(caps, default=None) if self.share < _SPREAD_SHARE else None
+            CapReason.SHARED, min(caps, default=None) if self.viewers.share < _SPREAD_SHARE else None
         )
 
-    async def _ask_others(self, own_before: ViewerSample, now: float) -> None:
+    async def _ask_others(self, own_before: Container[int], now: float) -> None:
         """Ask the nodes with viewers at this address, those that have waited longest first. Forget outdated answers.
 
         A node without viewers of its own has nothing to compare, and asks nobody.
@@ -99,17 +99,6 @@ class SharedViewers:
             if name in self._asked_at and known.at > now - _KEPT_S
         }
         self._known |= {name: _Known(now, answer, own_before) for name, answer in answers.items()}
-
-    def _take_sample(self) -> None:
-        """Give the share to all processes that count viewers, and merge their samples."""
-        # All nodes must hash alike, so the secret of the hash is derived from a key of the cluster.
-        key = min(self.gossip.keys.ring.keys)  # it changes at most once in a rotation
-        secret = int.from_bytes(hmac.digest(key, b"samples of viewers", "sha256")[:4])
-        sampling = Sampling(self.share, secret)
-        merged = self.traffic.sample_viewers(sampling, time.monotonic())
-        for sample in self.front.sample_viewers(sampling) if self.front else ():
-            merged |= sample
-        self._sample = dict(sorted(merged.items())[:SAMPLE_SIZE])
 
     async def _answer(self, _: str) -> _Answer:
         return _Answer(list(self._sample), self.overload.policy.cap_kbps)

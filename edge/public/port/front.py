@@ -11,8 +11,7 @@ from edge.http.request import Request
 from edge.http.response import Response
 from edge.public.gate import GateSnapshot, Question
 from edge.public.viewers.health import Survey
-from edge.state.viewers.active import Sampling, ViewerSample
-from edge.state.viewers.counts import Selection, ViewerCounts
+from edge.state.viewers.counts import Sampling, Selection, ViewerCounts
 from edge.state.viewers.token_use import Addresses, KeySessions
 
 
@@ -77,10 +76,7 @@ class FrontCache(Backend, Protocol):
     async def key_sessions(self) -> list[KeySessions] | None:
         """`TokenUse.sessions` of each process that counts its requests; None if one gives no answer."""
 
-    def sample_viewers(self, sampling: Sampling) -> list[ViewerSample]:
-        """Ask each process that counts its viewers for a `Viewers.sample`, and return those of the last call."""
-
-    async def count_viewers(self, selection: Selection) -> list[ViewerCounts]:
+    async def count_viewers(self, selection: Selection, sampling: Sampling) -> list[ViewerCounts]:
         """`HealthMeter.count` of each process that counts its viewers."""
 
     def surveys(self) -> list[Survey]:

@@ -1,9 +1,8 @@
 """Measures the health of the viewers that one process counts: the main process, or with nginx each worker.
 
-It follows at most `SESSIONS_MAX` sessions, chosen by a hash of their names. All others cost only that hash.
-
-To follow a session is to model its player's buffer from its requests. A survey scales the followed sessions up to all
-viewers. A track is one rendition, and goodput is the rate at which a session receives media.
+It follows the sessions of the sample (`edge.state.viewers.counts`): it models each player's buffer from its requests,
+and reads what the player reports with CMCD. All other sessions cost only their hash. A survey scales the sample up to
+all viewers. A track is one rendition, and goodput is the rate at which a session receives media.
 """
 
 from collections import Counter, defaultdict
@@ -19,20 +18,24 @@ from edge.decide.viewers.restrictions import REASONS as PLACE_REASONS
 from edge.decide.viewers.restrictions import UNKNOWN
 from edge.http.cmcd import NOTHING, parse
 from edge.http.keys import Kind
-from edge.http.request import client_name
+from edge.http.request import Request, client_name
 from edge.http.response import DEGRADED, FULL
 from edge.public.viewers.finished import Finished
 from edge.public.viewers.geo import Locator
 from edge.state.bounded import BoundedDict
 from edge.state.networks import client_network, wider_network
-from edge.state.viewers.active import Viewers
-from edge.state.viewers.counts import Selection, ViewerCounts
+from edge.state.places import ZoneIsp
+from edge.state.viewers.active import VIEWER_TTL_S, Viewers
+from edge.state.viewers.counts import HASHES, SAMPLE_SIZE, Sampling, Selection, ViewerCounts, limit_for
+from edge.state.viewers.quality import PlaceReports, PlayerReport, sum_reports
 from edge.state.viewers.refused import Refusal, RefusedViewers
 from edge.state.viewers.session_health import BUFFER_SEGMENTS, Goodput, Segment, SessionHealth, State
 from edge.state.viewers.slowdown import SessionSpeed, Slowdown, slowdowns, sum_slowdowns
 
 SURVEY_EVERY_S = 1.0
-SESSIONS_MAX = 256
+SESSIONS_MAX = 4 * SAMPLE_SIZE  # with those that are silent, or have come since the last survey
+_READ_EVERY_S = 1.0  # parsing CMCD takes longer than all the rest
+_VIDEO = frozenset(("v", "av", "m", "i", ""))  # CMCD's types of objects; "": not given
 _TRACKS_MAX = 4096
 _BEHIND_MAX = 32  # segments; after a lower number, the encoder may have started again
 _SILENCE_MAX_S = 45.0  # on a thin path, one segment can take so long
@@ -50,11 +53,25 @@ class Survey(NamedTuple):
     overflowed: int = 0  # see `RefusedViewers`
     paths: Mapping[NetworkPath, PathStats] = {}  # of the viewers whose zone is known
     slowdowns: Mapping[str, Slowdown] = {}  # by provider
+    reports: Mapping[ZoneIsp, PlaceReports] = {}  # of the players that send CMCD
+    reports_read: int = 0  # since the start
 
-    def share(self, counts: Callable[[State], bool]) -> float:
-        """Of the viewers whose state counts, 0 to 1."""
-        counted = sum(count for (_, _, state), count in self.viewers.items() if counts(state))
+    def share(self, *states: State) -> float:
+        """Of the viewers in these states, 0 to 1."""
+        counted = sum(count for (_, _, state), count in self.viewers.items() if state in states)
         return counted / sum(self.viewers.values()) if counted else 0
+
+
+@dataclass(slots=True, eq=False)
+class _Session:
+    """All that is known of a session in the sample."""
+
+    hashed: int
+    place: ZoneIsp
+    health: SessionHealth
+    goodput: Goodput
+    speed: SessionSpeed
+    report: PlayerReport | None = None
 
 
 @dataclass(slots=True)
@@ -70,59 +87,50 @@ class _Numbers:
 class HealthMeter:
     """Follows sessions and refusals."""
 
-    # Counts the viewers of this process. A session is followed for as long as it counts there.
-    viewers: Viewers
+    viewers: Viewers  # counts the viewers of this process, and has their hashes
     locator: Locator  # finds their places
     durations: Callable[[], Mapping[str, float]]  # returns `LiveStreams.durations` of the whole node
 
     def __post_init__(self) -> None:
         self._refused = RefusedViewers()
-        self._sessions: dict[str, SessionHealth] = {}  # by viewer
-        self._speeds: dict[str, SessionSpeed] = {}  # of the same viewers
-        self._goodputs: dict[str, Goodput] = {}  # by viewer, if its zone is known; they outlast a silence
-        self._mask = 0  # a session is followed if its hash has none of these bits: with 0b11, every fourth
+        self._sessions: dict[str, _Session] = {}  # by viewer
+        self._below = HASHES  # sessions with a lower hash are followed
+        self._troubled = set[int]()  # the hashes of those that were in trouble at the last survey
+        self._reports_read = 0
         self._numbers = BoundedDict[str, _Numbers](_TRACKS_MAX)  # track → its newest segment number
 
-    def on_request(self, viewer: str, request: Finished, now: float) -> bool:
-        """Note a viewer's request for an object. A successful one also ends the viewer's count as refused.
-
-        Returns True if a followed session has got a segment. The caller then has to call `on_segment`.
-        """
-        status = request.status
+    def on_request(
+        self,
+        viewer: str,
+        done: Finished,
+        now: float,
+        request: Request | None = None,
+        *,
+        is_variant: bool = False,
+    ) -> None:
+        """Note a viewer's request for an object. A successful one also ends the viewer's count as refused."""
+        status = done.status
         if status < _FAILED_FROM:
             self._refused.remove(viewer)
-        if hash(viewer) & self._mask:  # the session is not followed
-            return False
-        session = self._sessions.get(viewer) or self._begin(viewer, request, now)
-        if session is None or request.kind is Kind.OTHER:
-            return False
-        if goodput := self._goodputs.get(viewer):
-            goodput.requested_at = now
-        if request.kind is Kind.PLAYLIST:
-            session.playlist = request.path
-            self._speeds[viewer].on_playlist(request.ended_s)
+        session = self._sessions.get(viewer)
+        if session is None and self.viewers.hash_of(viewer) < self._below:
+            session = self._begin(viewer, done.address, request, now)
+        if session is None or done.kind is Kind.OTHER:
+            return
+        health = session.health
+        session.goodput.requested_at = now
+        if done.kind is Kind.PLAYLIST:
+            health.playlist = done.path
+            said = parse(done.cmcd, done.cmcd_fields) if health.is_empty(None, now) else NOTHING
+            health.on_playlist(now, has_stalled=said.bs or said.su)
+            session.speed.on_playlist(done.ended_s)
         else:
-            self._speeds[viewer].on_media(request.began_s)
+            session.speed.on_media(done.began_s)
         # An error of the client counts only for a session that has played a live segment.
-        if status >= _SERVER_ERROR or (status >= _FAILED_FROM and status != _WRONG_RANGE and session.track):
-            session.on_failure(self._segment(request.target), now)
-        return request.segment is not None
-
-    def on_segment(self, viewer: str, request: Finished, now: float, *, is_variant: bool = False) -> None:
-        """A session that is followed has got a segment."""
-        session = self._sessions[viewer]
-        segment = self._segment(request.target, now)
-        if goodput := self._goodputs.get(viewer):
-            goodput.on_segment(segment, request.size_bytes, now)
-        if segment:
-            self._speeds[viewer].on_segment(segment, request.size_bytes, now, is_variant=is_variant)
-        cmcd = request.cmcd
-        fields = request.cmcd_fields
-        # Parsing CMCD takes longer than all the rest. It matters only if the model's buffer is empty, which the
-        # player's buffer length (bl) may refute, or if the player may report a buffer starvation (bs).
-        may_matter = session.is_empty(segment, now) or "bs" in cmcd or "bs" in "".join(fields)
-        said = parse(cmcd, fields) if may_matter else NOTHING
-        session.on_segment(segment, now, buffer_s=(said.bl or 0) / 1000, has_stalled=said.bs)
+        if status >= _SERVER_ERROR or (status >= _FAILED_FROM and status != _WRONG_RANGE and health.track):
+            health.on_failure(self._segment(done.target), now)
+        elif done.segment:
+            self._on_segment(session, self._segment(done.target, now, is_variant=is_variant), done, now)
 
     def on_refused(self, viewer: str, address: str, user_agent: str, refusal: str, now: float) -> None:
         """Count a viewer as refused. `refusal` is the `Response.refusal`: overload, location, or a token's fault."""
@@ -135,92 +143,120 @@ class HealthMeter:
         refused = Refusal(address, client_name(address, user_agent), reason)
         self._refused.add(viewer, refused, now, has_played=self.viewers.has_played(viewer))
 
-    def count(self, selection: Selection, now: float) -> ViewerCounts:
-        """Count the watching and the refused viewers, for the census."""
-        return ViewerCounts(self.viewers.by_stream(selection, now), self._refused.count(selection, now))
+    def count(self, selection: Selection, sampling: Sampling, now: float) -> ViewerCounts:
+        """Count the watching and the refused viewers, for a comparison with other nodes."""
+        self.viewers.use(sampling)
+        watching = self.viewers.by_stream(selection, now, self._troubled)
+        return ViewerCounts(watching, self._refused.count(selection, now))
 
     def survey(self, is_stuck: Callable[[str], bool], now: float) -> Survey:
-        """The states of all viewers, scaled up from the followed sessions, and the quality of their network paths.
+        """The states of all viewers, what their players report, and the quality of their network paths.
 
-        `is_stuck` says whether the playlist at a path has stopped advancing.
+        Viewers who also use other nodes count in full, except in the paths. `is_stuck` says whether the playlist at a
+        path has stopped advancing.
         """
-        self._forget_silent(now)
-        weights = defaultdict[tuple[str, str, State], float](float)
-        playing = dict[str, State]()  # the viewers whose goodput is a sample of their network path
-        for name, session in self._sessions.items():
-            state = self._state(session, now, is_stream_stuck=is_stuck(session.playlist))
-            if state in (State.WELL, State.RECOVERED, State.LATE) and name in self._goodputs:
-                playing[name] = state
-            weights[*session.place, state] += self.viewers.weight(name, now)
-        scale = self.viewers.count(now) / sum(weights.values()) if weights else 0.0
-        counts = {key: scale * weight for key, weight in weights.items()}
+        total = self.viewers.count(now, share=1)
+        self._forget(now)
+        active = {
+            session: self.viewers.weight(name, now)
+            for name, session in self._sessions.items()
+            if self.viewers.is_active(name, now)
+        }
+        scale = total / sum(active.values()) if active else 0.0
+        states = {session: self._state(session.health, is_stuck, now) for session in active}
+        self._troubled = {session.hashed for session, state in states.items() if state.is_trouble}
+        counts = defaultdict[tuple[str, str, State], float](float)
+        reports = defaultdict[ZoneIsp, PlaceReports](PlaceReports)
+        for session, weight in active.items():
+            counts[*session.place, states[session]] += scale * weight
+            if session.report:
+                reports[session.place].add_player(session.report, session.goodput.network, scale * weight)
         # Each path gets its number of viewers from these counts, and its quality from the samples.
         by_place = [
-            (NetworkPath((zone, isp), ""), PathStats(viewers=count))
+            (NetworkPath((zone, isp), ""), PathStats(viewers=count * self.viewers.share))
             for (zone, isp, _), count in counts.items()
             if zone
         ]
-        paths = sum_paths((*by_place, *self._samples(playing, now)))
-        by_provider = slowdowns(self._speeds.values(), now)
-        return Survey(counts, self._refused.by_reason(now), self._refused.overflowed, paths, by_provider)
+        return Survey(
+            dict(counts),
+            self._refused.by_reason(now),
+            self._refused.overflowed,
+            sum_paths((*by_place, *self._path_samples(states, now))),
+            slowdowns((session.speed for session in active), now),
+            dict(reports),
+            self._reports_read,
+        )
 
-    def _forget_silent(self, now: float) -> None:
-        """Stop following sessions that have ended. If few are left, follow twice as many from now on."""
+    def _on_segment(self, session: _Session, segment: Segment | None, done: Finished, now: float) -> None:
+        session.goodput.on_segment(segment, done.size_bytes, now)
+        if segment:
+            session.speed.on_segment(segment, done.size_bytes, now)
+        said = NOTHING
+        fields = done.cmcd_fields
+        if text := done.cmcd + "".join(fields):
+            # The player may report a buffer starvation (bs), or refute an empty buffer with its length (bl).
+            is_urgent = "bs" in text or session.health.is_empty(segment, now)
+            if is_urgent or not session.report or now >= session.report.at + _READ_EVERY_S:
+                said = parse(done.cmcd, fields)
+        if said is not NOTHING and said.ot in _VIDEO:
+            session.report = session.report or PlayerReport()
+            session.report.add(said.br, said.mtp, now, has_stalled=said.bs)
+            self._reports_read += 1
+        session.health.on_segment(segment, now, buffer_s=(said.bl or 0) / 1000, has_stalled=said.bs)
+
+    def _begin(self, viewer: str, address: str, request: Request | None, now: float) -> _Session | None:
+        """Begin to follow a session. If there are too many, it is tried again at its next request."""
+        if len(self._sessions) >= SESSIONS_MAX:
+            return None
+        zone, _, isp = self.locator.place(request) if request else self.locator.place_of_address(address)
+        network = client_network(address)
+        speed = SessionSpeed(isp, wider_network(network))
+        session = _Session(
+            self.viewers.hash_of(viewer), (zone, isp), SessionHealth(), Goodput(network, now), speed
+        )
+        self._sessions[viewer] = session
+        return session
+
+    def _forget(self, now: float) -> None:
+        """Adapt the limit of the sample to the audience. Forget the sessions above it, and those that have ended."""
+        self._below = limit_for(len(self.viewers))
+        has_room = len(self._sessions) < SESSIONS_MAX // 2
+        silent_since = now - (_SILENCE_MAX_S if has_room else VIEWER_TTL_S)
         self._sessions = {
-            name: session for name, session in self._sessions.items() if self.viewers.is_active(name, now)
+            name: session
+            for name, session in self._sessions.items()
+            if session.hashed < self._below and session.goodput.requested_at > silent_since
         }
-        self._speeds = {name: self._speeds[name] for name in self._sessions}
-        self._goodputs = {
-            name: goodput
-            for name, goodput in self._goodputs.items()
-            if now < goodput.requested_at + _SILENCE_MAX_S and not hash(name) & self._mask
-        }
-        if len(self._sessions) < SESSIONS_MAX // 4:
-            self._mask >>= 1
 
-    def _samples(self, viewers: Mapping[str, State], now: float) -> Iterator[tuple[NetworkPath, PathStats]]:
+    def _path_samples(
+        self, states: Mapping[_Session, State], now: float
+    ) -> Iterator[tuple[NetworkPath, PathStats]]:
         """One sample of the network path for each address: that of the first of its viewers with a known goodput."""
         # This node gets only this share of a viewer's requests, so the goodput is scaled up by it.
         share = self.viewers.share
         networks = set[str]()
-        for viewer, state in viewers.items():
-            goodput = self._goodputs[viewer]
+        for session, state in states.items():
+            goodput = session.goodput
+            # Goodput rates the path from a zone, so it needs one.
+            if not session.place[0] or state not in (State.WELL, State.RECOVERED, State.LATE):
+                continue
             if (kbps := goodput.measure(now)) is None or goodput.network in networks:
                 continue
             networks.add(goodput.network)
             is_slow = share >= _STICKY_SHARE and goodput.is_slow(kbps)
             sample = PathStats.of_address(kbps / share, has_stalled=state is not State.WELL, is_slow=is_slow)
-            yield NetworkPath(self._sessions[viewer].place, ""), sample
+            yield NetworkPath(session.place, ""), sample
 
-    def _begin(self, viewer: str, request: Finished, now: float) -> SessionHealth | None:
-        """Begin to follow a session; None if it is left out of the sample."""
-        if not self.viewers.is_active(viewer, now):  # it does not count here, as when its request was refused
-            return None
-        place = self.locator.place_of_address(request.address)
-        network = client_network(request.address)
-        self._sessions[viewer] = SessionHealth((place.zone, place.isp))
-        self._speeds[viewer] = SessionSpeed(place.isp, wider_network(network))
-        if place.zone and viewer not in self._goodputs:  # goodput rates the path from a zone, so it needs one
-            self._goodputs[viewer] = Goodput(network, now)
-        if len(self._sessions) > SESSIONS_MAX:
-            self._halve_sample()
-        return self._sessions.get(viewer)  # halving may just have dropped it
-
-    def _halve_sample(self) -> None:
-        """Follow only half as many sessions, by one more bit in the mask for their hashes."""
-        self._mask = 2 * self._mask + 1
-        self._sessions = {
-            name: session for name, session in self._sessions.items() if not hash(name) & self._mask
-        }
-
-    def _segment(self, target: str, sent_at: float | None = None) -> Segment | None:
+    def _segment(
+        self, target: str, sent_at: float | None = None, *, is_variant: bool = False
+    ) -> Segment | None:
         """What live playlists say of a segment; None if it is not live. With `sent_at`, its number is noted."""
         pattern, number, folder = _names_of(target)
         durations = self.durations()
         duration_s = duration_of(pattern, durations)
         if 0 < duration_s < ENDED:  # 0: no live playlist lists it; `ENDED`: its stream is over
             step = 1 if sent_at is None else self._step(pattern, number, sent_at)
-            return Segment(pattern, duration_s, number, step)
+            return Segment(pattern, duration_s, number, step, is_variant)
         duration_s = durations.get(folder, 0)  # other media, such as parts, is known by its folder
         return Segment(folder, duration_s) if 0 < duration_s < ENDED else None
 
@@ -241,11 +277,12 @@ class HealthMeter:
                 self._numbers.move_to_end(track)
         return seen.step or 1
 
-    def _state(self, session: SessionHealth, now: float, *, is_stream_stuck: bool) -> State:
+    def _state(self, session: SessionHealth, is_stuck: Callable[[str], bool], now: float) -> State:
         """The state of a session, corrected by what is known about its stream: that it has ended, or is stuck."""
         duration_s = duration_of(session.track, self.durations())
         if duration_s == ENDED:
             return State.ENDED
+        is_stream_stuck = is_stuck(session.playlist)
         # A player that starts again fetches old segments, and so seems to have a buffer. The numbers show that no
         # session has got anything new.
         seen = self._numbers.get(session.track) if is_stream_stuck else None
@@ -264,7 +301,10 @@ def add_surveys(surveys: list[Survey]) -> Survey:
             viewers[key] = viewers.get(key, 0.0) + count
     paths = sum_paths(item for survey in surveys for item in survey.paths.items())
     by_provider = sum_slowdowns(item for survey in surveys for item in survey.slowdowns.items())
-    return Survey(viewers, refused, sum(survey.overflowed for survey in surveys), paths, by_provider)
+    reports = sum_reports(item for survey in surveys for item in survey.reports.items())
+    overflowed = sum(survey.overflowed for survey in surveys)
+    reports_read = sum(survey.reports_read for survey in surveys)
+    return Survey(viewers, refused, overflowed, paths, by_provider, reports, reports_read)
 
 
 @lru_cache(maxsize=4096)

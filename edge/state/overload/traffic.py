@@ -11,7 +11,7 @@ from edge.model import PATH_MAX_BYTES, TOP_SEGMENTS, Demand, HotSegment, TopSegm
 from edge.state.bounded import BoundedDict
 from edge.state.reports import round_to_two_digits
 from edge.state.smoothing import RATE_TAU_S, DecayingSum
-from edge.state.viewers.active import Sampling, Viewers, ViewerSample
+from edge.state.viewers.active import Viewers
 from edge.state.viewers.players import UNKNOWN_OBJECT, StreamObject
 from edge.state.viewers.sent_bytes import SentBytes
 from edge.state.viewers.token_use import TokenUse
@@ -229,10 +229,6 @@ class Traffic:
         """Return the number of active viewers."""
         self._guests.count(now)  # forgets those who have left
         return self.viewers.count(now) + sum(self._counted_by.values())
-
-    def sample_viewers(self, sampling: Sampling, now: float) -> ViewerSample:
-        """`Viewers.sample` of the viewers that this process counts."""
-        return self.viewers.sample(sampling, now)
 
     def was_requested(self, path: str) -> bool:
         """Whether viewers requested a segment lately."""

@@ -12,48 +12,48 @@ follows from samples that the nodes compare (`edge.decide.routing.zone_address.o
 A copy is one complete download of a live segment. Several copies of a segment under one name show several players.
 """
 
-import heapq
 import math
 from collections import Counter, OrderedDict
+from collections.abc import Container
 from operator import attrgetter
-from typing import NamedTuple
 
 from msgspec import Struct
 
 from edge.state.networks import client_network, wider_network
-from edge.state.viewers.counts import Client, Count, Selection, checksum_of, hash_of
+from edge.state.viewers.counts import (
+    HASHES,
+    LISTED_MAX,
+    Client,
+    Count,
+    Sampling,
+    Selection,
+    checksum_of,
+    hash_of,
+    limit_for,
+)
 from edge.state.viewers.players import UNKNOWN_OBJECT, SegmentCopies, StreamObject, Track
 from edge.state.viewers.unproven import UNPROVEN_MAX, Crowds, IdleSessions
 from edge.state.viewers.usage import OTHER
 
 # A live player sends a request per segment, so it has missed about three when it no longer counts.
 VIEWER_TTL_S = 10.0
-LEFT_AFTER_S = 8.0  # of silence, if the player's segments are clearly shorter
-_SHORT_SEGMENT_S = 6.5
+_LEFT_AFTER_MIN_S = 4.5  # of silence
+_SHORT_SEGMENT_S = 6.5  # with longer ones, no silence below `VIEWER_TTL_S` shows that a viewer has left
+_UNKNOWN_WAITS_S = 1.0  # by then it is known whether a new viewer plays such segments
 VIEWERS_MAX = 1 << 20  # each takes 300 bytes, or 2 kB if it plays without a session
 RANGE_UNPROVEN_MAX = 256  # of 24 bits, or 48 with IPv6; so one viewer at each IPv4 address always counts
 VIEWER_MIN_KBPS = 100  # less than the lowest bitrate of usual video
 _RANGE_VIEWER_MIN_KBPS = 25  # less than that of usual audio
 _RADIO_FACTOR = 8  # the bytes of a variant with a lower bitrate count at most so often
 PER_ADDRESS_MAX = 4096  # viewers kept of an address that receives too little data for them
-SAMPLE_SIZE = 1024
+_LISTED_AT_FIRST = LISTED_MAX * 5 // 4  # so that chance never leaves fewer than `LISTED_MAX`
 _KBIT_PER_BYTE = 0.008
-
-# The `SAMPLE_SIZE` lowest hashes of the viewers' names, so that all nodes select the same viewers. Each has the share
-# of its address's viewers that count.
-ViewerSample = dict[int, float]
-
-
-class Sampling(NamedTuple):
-    """What a process that counts viewers gets when it is asked for a sample."""
-
-    share: float  # for how much each viewer counts at this node
-    secret: int  # see `Selection`
 
 
 class _Viewer(Struct, gc=False):
     checksum: int
     address: str
+    began_at: float
     requested_at: float = -math.inf
     stream: str = OTHER
     every_s: float = math.inf  # see `StreamObject`
@@ -61,6 +61,26 @@ class _Viewer(Struct, gc=False):
     copies: SegmentCopies | None = None
     by_stream: dict[str, int] | None = None  # its players, if there are several
     players: int = 0
+
+    def as_client(self, hashed: int, weight: float, now: float, *, is_troubled: bool) -> Client:
+        """The entry for a list.
+
+        That a viewer has left shows only when two segments are missed, 3.5 s later with segments of 2 s. A new viewer
+        waits as long before it counts. So the count is that of 3.5 s ago, however many come and go.
+        """
+        idle_s = max(0.0, now - self.requested_at)
+        left_after_s = min(VIEWER_TTL_S, max(_LEFT_AFTER_MIN_S, 2 * self.every_s + 0.5))
+        waits_s = left_after_s - self.every_s / 2 if self.every_s <= _SHORT_SEGMENT_S else _UNKNOWN_WAITS_S
+        return Client(
+            hashed,
+            self.by_stream or {self.stream: 1},
+            round(idle_s, 1),
+            weight,
+            has_left=idle_s >= left_after_s,
+            copies=self.copies.by_track(self.requested_at) if self.copies else [],
+            is_new=now < self.began_at + waits_s,
+            is_troubled=is_troubled,
+        )
 
 
 class Viewers:
@@ -73,7 +93,7 @@ class Viewers:
         self._ranges = Crowds(RANGE_UNPROVEN_MAX, _RANGE_VIEWER_MIN_KBPS)
         self.idle = IdleSessions()
         self.overflowed = 0  # viewers that were not added or were evicted, because of a limit
-        self.share = 1.0  # of a viewer's requests, the share that this node gets
+        self.share, self._secret = Sampling()
 
     def record(
         self,
@@ -143,8 +163,8 @@ class Viewers:
         """The stream of a viewer's last request. If players share its name, it may belong to any of them."""
         return viewer.stream if (viewer := self._viewers.get(name)) else OTHER
 
-    def count(self, now: float) -> int:
-        """Forget the viewers that have expired, and return for how many the others count at this node."""
+    def count(self, now: float, share: float | None = None) -> int:
+        """Forget the viewers that have expired, and return for how many the others count with a share, or `share`."""
         while self._viewers and not self.is_active(oldest := next(iter(self._viewers)), now):
             self.remove(oldest)
         # A session may be unproven in all three ways, and must not be taken off twice.
@@ -153,64 +173,57 @@ class Viewers:
         )
         if players <= 0:
             return 0
-        # Other nodes may have the same names, so each name counts only with `share`. Further players behind a name
+        # Other nodes may have the same names, so each name counts only with the share. Further players behind a name
         # count in full, because they follow from copies that only this node has sent.
         names = min(players, len(self._viewers))
         further_players = players - names
-        return max(1, round(names * self.share) + further_players)
+        return max(1, round(names * (share or self.share)) + further_players)
 
-    def sample(self, sampling: Sampling, now: float) -> ViewerSample:
-        """Set `share` from `sampling`, forget expired viewers, and return a sample of the others."""
+    def __len__(self) -> int:
+        return len(self._viewers)
+
+    def use(self, sampling: Sampling) -> None:
+        """Take over the node's share and the cluster's secret."""
         self.share = self._addresses.share = self._ranges.share = sampling.share
-        self.count(now)
+        self._secret = sampling.secret
 
-        def hashed(viewer: _Viewer) -> int:
-            return hash_of(viewer.checksum, sampling.secret)
+    def hash_of(self, name: str) -> int:
+        """The hash by which a viewer is sampled; above every limit if the viewer is not known."""
+        return hash_of(viewer.checksum, self._secret) if (viewer := self._viewers.get(name)) else HASHES
 
-        lowest = heapq.nsmallest(SAMPLE_SIZE, self._viewers.values(), key=hashed)
-        return {hashed(viewer): self._credible_share(viewer.address, now) for viewer in lowest}
-
-    def by_stream(self, selection: Selection, now: float) -> Count:
-        """The active viewers for the census, without regard to `share`.
+    def by_stream(self, selection: Selection, now: float, troubled: Container[int] = ()) -> Count:
+        """The active viewers, without regard to `share`. `troubled` has the hashes of those who are in trouble.
 
         There may be a million. So all are first counted by stream in one quick pass, and only the unusual ones are
-        then taken out and handled one by one: those that are listed, have several players, have left, or count less.
-        Listed are those whose hash is below the limit of `selection`, so that nodes can compare them.
+        then taken out and handled one by one: those that are listed, have several players, or count less.
         """
         self.count(now)
-        count = Count(selection.watching_below)
+        count = Count(min(selection.watching_below, limit_for(len(self), _LISTED_AT_FIRST)))
         is_range_unproven = self._ranges.uncounted(now) > 0
         doubtful = self._addresses.sizes if is_range_unproven else self._addresses.received
         shares = ((address, self._credible_share(address, now)) for address in doubtful)
         weights = {address: share for address, share in shares if share < 1}
         viewers = dict.values(self._viewers)  # several times faster than in order
         ordinary = Counter(map(attrgetter("stream"), viewers))
-        left_before = now - LEFT_AFTER_S
         unusual = [
             viewer
             for viewer in viewers
             if viewer.by_stream
-            or viewer.requested_at <= left_before
             or (weights and viewer.address in weights)
-            or (count.below and hash_of(viewer.checksum, selection.secret) < count.below)
+            or hash_of(viewer.checksum, selection.secret) < count.below
         ]
         alike = []  # unlisted single players, which are added in bulk
         for viewer in unusual:
             ordinary[viewer.stream] -= 1
             weight = weights.get(viewer.address, 1.0)
-            idle_s = max(0.0, now - viewer.requested_at)
-            # With longer segments, such a silence is normal.
-            has_left = idle_s >= LEFT_AFTER_S and viewer.every_s <= _SHORT_SEGMENT_S
             if (hashed := hash_of(viewer.checksum, selection.secret)) < count.below:
-                players = viewer.by_stream or {viewer.stream: 1}
-                copies = viewer.copies.by_track(viewer.requested_at) if viewer.copies else []
-                count.listed.append(Client(hashed, players, round(idle_s, 1), weight, has_left, copies))
+                count.listed.append(viewer.as_client(hashed, weight, now, is_troubled=hashed in troubled))
             elif viewer.by_stream:
-                count.add_unlisted(viewer.by_stream, weight, has_left=has_left)
+                count.add_unlisted(viewer.by_stream, weight)
             else:
-                alike.append((viewer.stream, weight, has_left))
-        for (stream, weight, has_left), clients in Counter(alike).items():
-            count.add_unlisted({stream: 1}, weight * clients, has_left=has_left)
+                alike.append((viewer.stream, weight))
+        for (stream, weight), clients in Counter(alike).items():
+            count.add_unlisted({stream: 1}, weight * clients)
         for stream, clients in (+ordinary).items():
             count.add_unlisted({stream: 1}, clients)
         return Count.merge([count])
@@ -239,7 +252,7 @@ class Viewers:
         if len(self._viewers) >= VIEWERS_MAX:
             self.remove(next(iter(self._viewers)))
             self.overflowed += 1
-        viewer = self._viewers[name] = _Viewer(checksum_of(name), address)
+        viewer = self._viewers[name] = _Viewer(checksum_of(name), address, now)
         self._set_players(viewer, 1, now)
         if address:
             self.idle.add(name, address, now)

@@ -1,10 +1,12 @@
-"""The viewers of one process or node, in a form from which the census removes those that others have too.
+"""The sample of viewers, and the form in which nodes compare theirs.
 
 A client is a session, or an address with a User-Agent. A label is the stream that it watches, or why it was refused.
-Clients with a low hash are listed one by one, so all nodes list the same ones. Of the rest there are only sums.
+The sample has the clients whose hash is below a limit, so all nodes choose the same ones. A count lists these one by
+one. Of the rest it has only sums.
 """
 
 import heapq
+from collections import Counter
 from collections.abc import Sequence
 from typing import Annotated, NamedTuple
 from zlib import crc32
@@ -16,10 +18,18 @@ from edge.state.viewers.players import TrackCopies
 from edge.state.viewers.usage import OTHER
 
 HASHES = 2**32
+SAMPLE_SIZE = 512  # clients: of one process for their health, and of the whole cluster for the census
 LISTED_MAX = 1024  # clients
 LABELS_MAX = 256  # of the rest
 
 Amount = Annotated[float, Meta(ge=0, le=1e10)]
+
+
+class Sampling(NamedTuple):
+    """What all processes of a node need to know about their viewers."""
+
+    share: float = 1.0  # of a viewer's requests, the share that this node gets
+    secret: int = 0x9E3779B1  # see `Selection`
 
 
 class Selection(NamedTuple):
@@ -37,9 +47,11 @@ class Client(Struct, array_like=True, gc=False):
     players: Annotated[dict[str, Streams], Meta(min_length=1)]  # by label
     idle_s: Amount  # since its last request
     weight: Amount = 1.0  # the share that counts of the viewers at its address
-    has_left: bool = False  # it has missed a live segment, and is about to be forgotten
+    has_left: bool = False  # it has missed a live segment
     copies: list[TrackCopies] = []
     sessions: list[int] = []  # of a refused one: the checksums of those that are different players
+    is_new: bool = False  # it has come to this node so lately that it does not count yet
+    is_troubled: bool = False
 
 
 class Rest(Struct, array_like=True, gc=False):
@@ -47,7 +59,6 @@ class Rest(Struct, array_like=True, gc=False):
 
     clients: Amount = 0.0
     further_players: Amount = 0.0  # beyond the first of each client
-    left: Amount = 0.0  # see `Client.has_left`
 
 
 class Count(Struct):
@@ -57,10 +68,15 @@ class Count(Struct):
     listed: Annotated[list[Client], Meta(max_length=LISTED_MAX)] = []
     rest: Annotated[dict[str, Rest], Meta(max_length=LABELS_MAX + 1)] = {}
 
-    def add_unlisted(self, players: dict[str, int], weight: float, *, has_left: bool = False) -> None:
+    def add_unlisted(self, players: dict[str, int], weight: float) -> None:
         """Add a client, or `weight` equal ones, to the rest."""
         for label, count in players.items():
-            self._add_rest(label, Rest(weight, weight * max(0, count - 1), weight * count * has_left))
+            self._add_rest(label, Rest(weight, weight * max(0, count - 1)))
+
+    def clients(self) -> Counter[str]:
+        """All clients by label, whether they count or not."""
+        listed = Counter(label for client in self.listed for label in client.players)
+        return listed + Counter({label: round(rest.clients) for label, rest in self.rest.items()})
 
     @classmethod
     def merge(cls, counts: Sequence[Count], below: int = HASHES) -> Count:
@@ -75,7 +91,7 @@ class Count(Struct):
             if client.hashed < merged.below:
                 merged.listed.append(client)
             else:
-                merged.add_unlisted(client.players, client.weight, has_left=client.has_left)
+                merged.add_unlisted(client.players, client.weight)
         for count in counts:
             for label, rest in count.rest.items():
                 merged._add_rest(label, rest)
@@ -88,7 +104,6 @@ class Count(Struct):
         rest = self.rest.setdefault(label, Rest())
         rest.clients += added.clients
         rest.further_players += added.further_players
-        rest.left += added.left
 
 
 class ViewerCounts(NamedTuple):
@@ -106,3 +121,8 @@ def checksum_of(name: str) -> int:
 def hash_of(checksum: int, secret: int) -> int:
     """The hash of a client."""
     return checksum * (secret | 1) % HASHES
+
+
+def limit_for(clients: int, size: int = SAMPLE_SIZE) -> int:
+    """The hash below which about `size` of so many clients are: for 512 of 5,120, a tenth of `HASHES`."""
+    return HASHES * size // max(size, clients)

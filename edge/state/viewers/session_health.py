@@ -1,7 +1,9 @@
 """Whether one session plays, judged from its requests: a model of the player's buffer, and the goodput.
 
 Each segment adds its duration to the buffer of its track, and time drains it. A segment that finds it empty has caused
-a stall. Times are monotonic seconds.
+a stall. A viewer who has left looks like one who waits for a slow segment, so a stall counts only once a further
+request proves it. The session is then late for as long as it has stalled. So the share of late sessions is that of
+stalled time, a few seconds later. Times are monotonic seconds.
 
 A track is one rendition of a stream. The goodput is the rate at which a session receives media.
 """
@@ -20,8 +22,12 @@ _CREDIT_ABOVE = 0.8
 _BUFFER_MAX_S = 60.0
 _SKIPPED_MAX = 32  # segments that a session may have got from other nodes; after more, its track begins anew
 _PAUSE_S = 30.0  # a segment that is later than this ends a pause, not a stall
-_REMEMBERED_S = 10.0  # a stall or a failure counts for at most this long
+_STALL_MAX_S = 120.0  # a player that still only reloads its playlist is a forgotten tab
+_REMEMBERED_S = (
+    10.0  # a failure counts for this long, and a session has recovered for this long after a stall
+)
 _TRACKS_MAX = 4
+_VARIANTS = "variants"  # the name of their buffer
 _SLOW_SHARE = 0.4  # of the usual rate; one step down a usual ladder stays above it
 _USUAL_TAU_S = 600.0
 _RESPONSES_MAX = 128  # enough for the parts of a low-latency stream
@@ -52,11 +58,12 @@ class Segment(NamedTuple):
     duration_s: float
     number: int | None = None  # None: it may be only a part of a segment
     step: int = 1  # from its number to the next one, which is large if numbers are times
+    is_variant: bool = False  # see `Track`
 
     @property
     def buffer(self) -> str:
-        """The buffer that it fills. Without numbers all share one, or a change of bitrate would look like a gap."""
-        return "" if self.number is None else self.track
+        """The buffer that it fills. Variants share one, and so do all tracks without numbers."""
+        return "" if self.number is None else _VARIANTS if self.is_variant else self.track
 
 
 @dataclass(slots=True)
@@ -69,7 +76,6 @@ class _Track:
 class SessionHealth:
     """The buffers of one session."""
 
-    place: tuple[str, str]  # zone and provider
     playlist: str = ""  # the path of the last one that it has requested
     track: str = ""  # of the last live segment that it has got
     _tracks: dict[str, _Track] = field(default_factory=dict)  # by `Segment.buffer`
@@ -77,10 +83,16 @@ class SessionHealth:
     _failed_track: _Track | None = None
     _failed_at: float = -math.inf
     _late_until: float = -math.inf
+    _stalled_until: float = -math.inf  # the end of the stalls that have been counted
+    _is_starved: bool = False  # its last segment was late, or has failed
+
+    @property
+    def _video(self) -> _Track | None:
+        return self._tracks.get(_VARIANTS, self._latest)
 
     def is_empty(self, segment: Segment | None, now: float) -> bool:
-        """Whether the buffer for a segment has run out."""
-        track = self._tracks.get(segment.buffer) if segment else None
+        """Whether the buffer for a segment has run out; without one, that for video."""
+        track = self._tracks.get(segment.buffer) if segment else self._video
         return track is not None and now > track.empty_at
 
     def on_segment(
@@ -96,14 +108,23 @@ class SessionHealth:
         if has_stalled:
             # The player does not say how long it has stalled, so assume half a segment, or 1 s.
             late_s = max(late_s, segment.duration_s / 2 if segment else 1.0)
-        # It counts as late for as long as the stall has lasted, so the share of late sessions is that of stalled time.
-        if late_s > 0:
-            self._late_until = max(self._late_until, now + min(late_s, _REMEMBERED_S))
+        self._is_starved = late_s > 0
+        self._count_stall(late_s, now)
+
+    def on_playlist(self, now: float, *, has_stalled: bool = False) -> None:
+        """A playlist was requested. Players go on with that while they stall, but also while their viewer pauses.
+
+        So it proves a stall only after a late segment, or if the player says so with CMCD.
+        """
+        track = self._video
+        if track and (has_stalled or self._is_starved) and now < track.empty_at + _STALL_MAX_S:
+            self._count_stall(now - track.empty_at, now)
 
     def on_failure(self, segment: Segment | None, now: float) -> None:
         """A request has failed: for a live segment, or for something else."""
         self._failed_at = now
-        self._failed_track = self._tracks.get(segment.buffer, self._latest) if segment else self._latest
+        self._is_starved = True
+        self._failed_track = self._tracks.get(segment.buffer, self._video) if segment else self._video
 
     def state(self, now: float, *, is_stream_stuck: bool) -> State:
         """How it is. A session that only requests no segments is well: its viewer may have paused."""
@@ -114,6 +135,12 @@ class SessionHealth:
         if now < self._late_until:
             return State.LATE
         return State.RECOVERED if now < self._late_until + _REMEMBERED_S else State.WELL
+
+    def _count_stall(self, stalled_s: float, now: float) -> None:
+        """Count a stall that lasts until now, as far as other requests have not proved it already."""
+        if (new_s := min(stalled_s, now - self._stalled_until)) > 0:
+            self._late_until = min(max(self._late_until, now) + new_s, now + _PAUSE_S)
+            self._stalled_until = now
 
     def _add(self, segment: Segment, now: float, buffer_s: float) -> float:
         """Add a segment to the buffer of its track. Return by how many seconds it was late; at most 0 if it was not."""

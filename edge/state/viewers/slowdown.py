@@ -90,10 +90,10 @@ class SessionSpeed:
         change_s = min(round_trip_s - self._usual_s, 2 * _QUEUE_S)
         self._usual_s += change_s * (_FOLLOW_LONG if self._meets_queue else _FOLLOW)
 
-    def on_segment(self, segment: Segment, size_bytes: int, now: float, *, is_variant: bool) -> None:
+    def on_segment(self, segment: Segment, size_bytes: int, now: float) -> None:
         """A live segment was sent. Those of variants count, or else those of the session's first track."""
         last = self._last
-        if last and segment.track != last.track and not is_variant:
+        if last and segment.track != last.track and not segment.is_variant:
             return
         kbps = _KBIT_PER_BYTE * size_bytes / segment.duration_s
         if last and segment.track != last.track:

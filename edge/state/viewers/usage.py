@@ -9,8 +9,7 @@ OTHER = ""  # in place of a name: streams beyond a bound, and objects of no know
 class Usage(NamedTuple):
     """The figures of some seconds. Those of all nodes and all times add up.
 
-    A node learns only after a silence that viewers have left. It then takes that time back with negative `viewers`.
-    Likewise, it takes bytes back from a stream that it has guessed: see `SentBytes`.
+    Bytes can be negative, because a node takes them back from a stream that it has guessed: see `SentBytes`.
     """
 
     start_s: float  # since 1970, by the cluster's clock

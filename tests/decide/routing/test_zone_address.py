@@ -11,7 +11,8 @@ from edge.decide.routing.steering import SteeringPolicy, SteeringTable
 from edge.decide.routing.table import route
 from edge.decide.routing.zone_address import own_share, proxy_weight
 from edge.model import ZONE_URL_TAG, Status
-from edge.state.viewers.active import Sampling, Viewers
+from edge.state.viewers.active import Viewers
+from edge.state.viewers.counts import HASHES, Sampling, Selection
 
 POLICY = SteeringPolicy()
 
@@ -148,10 +149,10 @@ def count_together(nodes, now=1.0):
     """The sum of the nodes' counts after they have compared their samples twice."""
     shares = [1.0] * len(nodes)
     for step in range(3):
-        samples = [
-            one.sample(Sampling(share, 0x9E3779B9), now + step)
-            for one, share in zip(nodes, shares, strict=True)
-        ]
+        for one, share in zip(nodes, shares, strict=True):
+            one.use(Sampling(share))
+        counts = [one.by_stream(Selection(0x9E3779B9, HASHES), now + step) for one in nodes]
+        samples = [{client.hashed: client.weight for client in count.listed} for count in counts]
         shares = [own_share(own, [one for one in samples if one is not own]) for own in samples]
     return sum(one.count(now + 3) for one in nodes)
 

@@ -19,7 +19,7 @@ from edge.decide.viewers.census import (
 )
 from edge.model import Status
 from edge.state.viewers.active import UNPROVEN_MAX, Viewers
-from edge.state.viewers.counts import HASHES, LISTED_MAX, Count, Selection, ViewerCounts
+from edge.state.viewers.counts import HASHES, LISTED_MAX, Client, Count, Selection, ViewerCounts
 from edge.state.viewers.players import StreamObject, Track
 
 SECRET = 0x9E3779B1
@@ -45,7 +45,7 @@ def census_of(nodes, now=1.0, others=()):
     counts = {
         str(number): msgspec.json.decode(text, type=ViewerCounts) for number, text in enumerate(answers)
     }
-    return add_up(views.view(*members, *others), divide(counts))
+    return add_up(views.view(*members, *others), divide(counts), counts)
 
 
 @pytest.mark.parametrize(("size", "connections"), [(4, 1), (4, 3), (300, 2)])
@@ -115,6 +115,47 @@ def test_idle_cluster_is_not_asked_and_a_large_one_less_often():
 )
 def test_node_stands_in_only_for_one_that_has_certainly_ended(status, viewers):
     own = Part({"/final": 30})
-    shown = add_up(views.view(node("a", 30), node("b", 10)), {"a": own, "b": Part({"/final": 10})})
+    shown = add_up(views.view(node("a", 30), node("b", 10)), {"a": own, "b": Part({"/final": 10})}, {})
     cluster = views.view(node("a", 30), node("b", 10, status=status))
-    assert bridge_restart(own, add_up(cluster, {"a": own}), shown, cluster).watching == {"/final": viewers}
+    assert bridge_restart(own, add_up(cluster, {"a": own}, {}), shown, cluster).watching == {
+        "/final": viewers
+    }
+
+
+def live(number):
+    return segment("/final", number)._replace(every_s=2)
+
+
+@pytest.mark.parametrize(("size", "error"), [(300, 0.02), (5000, 0.05)])
+def test_the_count_is_true_while_viewers_come_and_go(size, error):
+    """Each seat has sessions of a minute on average. Ended ones would add 15% if they counted for 10 s."""
+    rng, nodes = random.Random(1), [Viewers() for _ in range(3)]
+    seats = [(f"first {seat}", rng.choice(nodes)) for seat in range(size)]
+    counts = []
+    for tick in range(120):
+        now = tick / 4
+        for seat in range(size):
+            if is_replaced := rng.random() < 1 / 240:
+                seats[seat] = f"{tick} {seat}", rng.choice(nodes)
+            if is_replaced or (tick + seat) % 8 == 0:
+                name, viewers = seats[seat]
+                viewers.record(name, now, sent=live(tick // 8))
+        if now >= 12 and tick % 8 == 0:
+            counts.append(census_of(nodes, now).watching)
+    assert counts == pytest.approx([size] * len(counts), rel=error)
+
+
+@pytest.mark.parametrize(
+    ("is_troubled_at_other", "idle_s", "shares"),
+    [
+        pytest.param(False, 5, [0, 1], id="it plays at the other node"),
+        pytest.param(True, 5, [0.5, 0.5], id="it fails at both"),
+    ],
+)
+def test_a_viewer_in_trouble_counts_once(is_troubled_at_other, idle_s, shares):
+    failing = Client(1, {"/final": 1}, idle_s, has_left=True, is_troubled=True)
+    other = Client(1, {"/final": 1}, 0, is_new=True, is_troubled=is_troubled_at_other)
+    counts = {
+        node: ViewerCounts(Count(HASHES, [one]), Count(0)) for node, one in (("a", failing), ("b", other))
+    }
+    assert [part.troubled_share for part in divide(counts).values()] == shares

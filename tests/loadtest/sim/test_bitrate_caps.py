@@ -3,13 +3,14 @@
 import random
 from collections import Counter
 from statistics import mean
+from typing import NamedTuple
 
 import pytest
 
 from edge.decide.viewers.health import by_place
 from edge.decide.viewers.quality import CapAgreement, CapPolicy
 from edge.model import ViewerHealth
-from edge.state.viewers.quality import QualityMeter, Sample
+from edge.state.viewers.quality import PlaceReports, PlayerReport, quality_of
 from edge.state.viewers.session_health import SessionHealth
 from loadtest.simulations.gossip.measure import ChangingLoads, joined_cluster, percentile
 
@@ -17,6 +18,15 @@ BITRATES = (300, 700, 1500, 3000, 6000, 16000)
 POLICY = CapPolicy(ladder_kbps=BITRATES, stalls_high=0.03, stalls_low=0.01, hold_s=30)
 ZONE = "mumbai"
 SEGMENT_S, BUFFER_MAX_S = 4.0, 30.0
+
+
+class Sample(NamedTuple):
+    """The CMCD data of a request."""
+
+    session: str
+    br: int
+    mtp: int
+    stalled: bool
 
 
 class Player:
@@ -51,9 +61,9 @@ class Node:
         self.host, self.world = host, world
         self.in_zone = host.place.city == ZONE
         self.caps = CapAgreement(POLICY)
-        self.meter = QualityMeter(5)
+        self.reports = {}  # by session
         self.players = [Player(f"{host.name}-{number}", kbps, rng) for number in range(30)]
-        self.sessions = {player.session_id: SessionHealth((host.place.city, "")) for player in self.players}
+        self.sessions = {player.session_id: SessionHealth() for player in self.players}
         self.proposed_s = self.knows_s = None
 
     def update(self):
@@ -61,8 +71,11 @@ class Node:
         node, now = self.host.node, self.host.local_time(self.world.now)
         place = (self.host.place.city, "")
         states = Counter((*place, one.state(now, is_stream_stuck=False)) for one in self.sessions.values())
-        node.set_health(ViewerHealth(by_place(states, place, 0, 5)), now)
-        node.set_quality(self.caps.propose(self.meter.summary(now), node.view(), now), now)
+        node.set_health(ViewerHealth(by_place(states, place, 5)), now)
+        reports = PlaceReports()
+        for session, report in self.reports.items():
+            reports.add_player(report, session, 1)
+        node.set_quality(self.caps.propose(quality_of({place: reports}, place, 5, 1), node.view(), now), now)
         self.world.flush(self.host)
         self.caps.apply_agreed(node.view(), now)
         proposal = self.caps.proposals.get((ZONE, ""))
@@ -77,7 +90,8 @@ class Node:
 
     def add(self, sample):
         now = self.host.local_time(self.world.now)
-        self.meter.add(self.host.place.city, "", sample, now)
+        report = self.reports.setdefault(sample.session, PlayerReport())
+        report.add(sample.br, sample.mtp, now, has_stalled=sample.stalled)
         self.sessions[sample.session].on_segment(None, now, has_stalled=sample.stalled)
 
     @property

@@ -14,6 +14,8 @@ from edge.public.viewers.finished import Finished
 from edge.public.viewers.geo import Locator
 from edge.public.viewers.health import SESSIONS_MAX, HealthMeter
 from edge.state.viewers.active import Viewers
+from edge.state.viewers.counts import Sampling
+from edge.state.viewers.quality import quality_of
 from edge.state.viewers.refused import PER_ADDRESS_MAX, REFUSED_FOR_S
 from edge.state.viewers.session_health import State
 
@@ -57,7 +59,7 @@ class Process:
             self.viewers, Locator(RoutingConfig(places_file=places_file)), lambda: self.live.durations
         )
         self.learn(playlist, text or hls())
-        self.is_stuck = False
+        self.is_stuck = self.has_variants = False
 
     def learn(self, playlist, text):
         self.live.learn(playlist, parse_playlist(text.encode()))
@@ -82,8 +84,7 @@ class Process:
         )
         if done.is_served:
             self.viewers.record(viewer, now, address)
-        if self.meter.on_request(viewer, done, now):
-            self.meter.on_segment(viewer, done, now)
+        self.meter.on_request(viewer, done, now, is_variant=self.has_variants)
 
     def states(self, now):
         counts = Counter()
@@ -136,8 +137,10 @@ def test_a_player_behind_the_edge_may_load_in_bursts():
     assert Process().play((at, f"/live/v/{number}.ts") for number, at in enumerate(times)) == 0
 
 
-def test_a_player_may_change_bitrates_pause_and_seek():
+@pytest.mark.parametrize("has_variants", [False, True])
+def test_a_player_may_change_bitrates_pause_and_seek(has_variants):
     process = Process()
+    process.has_variants = has_variants
     process.learn("/live/w/a.m3u8", hls())
     changing = [(2 * number, f"/live/{'vw'[number // 7 % 2]}/{number}.ts") for number in range(40)]
     paused = [(60 + 2 * number, f"/live/w/{number}.ts") for number in range(40, 50)]
@@ -165,6 +168,66 @@ def test_cmcd_refines_the_model():
     assert process.states(0.5) == {State.LATE: 1}
     process.request("/live/v/2.ts", 9, cmcd="bl%3D20000")
     assert [process.states(now) for now in (9.5, 11.5)] == [{State.RECOVERED: 1}, {State.WELL: 1}]
+
+
+@pytest.mark.parametrize(
+    ("second_at", "cmcd", "state"),
+    [
+        pytest.param(7, "", State.LATE, id="after a late segment"),
+        pytest.param(2, "su", State.LATE, id="the player says so"),
+        pytest.param(2, "", State.WELL, id="a pause"),
+    ],
+)
+def test_a_player_that_has_waited_a_minute_for_a_segment_is_still_late(second_at, cmcd, state):
+    process = Process()
+    process.request("/live/v/1.ts", 0)
+    process.request("/live/v/2.ts", second_at)
+    states = Counter()
+    for now in range(10, 70, 2):
+        process.request(PLAYLIST, now, cmcd=cmcd)
+        states += process.states(now + 0.5)
+    assert states == {state: 30}
+    for number in range(3, 8):
+        process.request(f"/live/v/{number}.ts", 64 + 2 * number)
+    assert not any(state.is_trouble for state in process.states(78))
+
+
+def test_a_viewer_who_leaves_after_a_stall_is_not_in_trouble():
+    process = Process()
+    process.request("/live/v/1.ts", 0)
+    process.request("/live/v/2.ts", 7)
+    assert [process.states(now) for now in (7.5, 12)] == [{State.LATE: 1}, {State.RECOVERED: 1}]
+
+
+def test_a_download_that_the_player_has_given_up_is_no_stall():
+    process = Process()
+    process.learn("/live/w/a.m3u8", hls())
+    process.has_variants = True
+    requests = [(2 * number, f"/live/{'w' if number < 3 else 'v'}/{number}.ts") for number in range(12)]
+    assert process.play(sorted([*requests, (15.5, "/live/w/3.ts")])) == 0
+
+
+@pytest.mark.parametrize("audience", [2000, pytest.param(20_000, marks=pytest.mark.nightly)])
+def test_the_sample_sees_a_provider_with_2_percent_of_the_viewers(tmp_path, audience):
+    """About ten of its sessions are followed, so each secret gives another estimate of its size."""
+    (places := tmp_path / "places").write_text("10.0.0.0/8 mumbai jio\n11.0.0.0/8 mumbai bsnl\n")
+    rng, estimates = random.Random(1), []
+    for _ in range(10):
+        process = Process(places_file=str(places))
+        process.viewers.use(Sampling(secret=rng.getrandbits(32)))
+        for number in range(2):
+            for viewer in range(audience):
+                is_small = viewer % 50 == 0
+                address = f"{10 + is_small}.{viewer // 200}.{viewer % 200}.1"
+                cmcd = "br%3D800" + "%2Cbs" * is_small
+                process.request(
+                    f"/live/v/{number}.ts", 2 * number, viewer=f"v{viewer}", address=address, cmcd=cmcd
+                )
+            survey = process.meter.survey(lambda _: False, 2 * number + 0.5)
+        stalls = {place.isp: place.stalls for place in quality_of(survey.reports, ("", ""), 5, 1)}
+        assert (stalls["bsnl"], stalls["jio"]) == (1000, 0)
+        estimates.append(survey.viewers["mumbai", "bsnl", State.LATE])
+    assert mean(estimates) == pytest.approx(audience / 50, rel=0.3)
 
 
 def test_failures_and_stuck_streams_count_once_the_buffer_is_empty():

@@ -11,7 +11,6 @@ from cache.fake_origin import SEGMENT
 from edge.app import Node
 from edge.config import Source, load
 from edge.model import ConfigError
-from edge.public.viewers.quality import Sampler
 from edge.wire.frame import Decryptor
 from edge.wire.messages import Loads, decode, encode
 from http_client import fetch, metric_lines
@@ -152,21 +151,13 @@ async def test_quality_command_and_metrics(running, http):
 async def test_quality_of_few_players_is_not_shared(running, http):
     mumbai = await running.start("mumbai", **PLACE)
     await watch(http, mumbai, count=4, said="%2Cbs")
-    await until(lambda: mumbai.serving.quality.meter.samples == 4)
+    await until(lambda: mumbai.serving.health.survey.reports_read == 4)
     mumbai.serving.quality.update(time.monotonic())
     assert mumbai.serving.quality.agreement.stats == {}
     own = mumbai.gossip.view().node("mumbai")
     assert own is not None
-    assert own.quality is None
-
-
-def test_sampler_limits_the_rate():
-    sampler = Sampler(500)
-    selected = [
-        sum(sampler.selects_next(second + number / 20_000) for number in range(20_000)) for second in range(5)
-    ]
-    assert selected[1:] == [500] * 4
-    assert [sum(sampler.selects_next(10 + second) for _ in range(100)) for second in range(2)] == [2, 100]
+    assert own.quality.value == ()
+    assert [place.isp for place in own.quality.health.places] == [""]
 
 
 @pytest.mark.parametrize(

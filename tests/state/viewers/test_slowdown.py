@@ -25,7 +25,9 @@ class Player:
             self.speed.on_media(self.now)
             for name in (track, "audio"):
                 segment = Segment(name, 2, self.number)
-                self.speed.on_segment(segment, scene * SIZES[name], self.now, is_variant=name != "audio")
+                self.speed.on_segment(
+                    segment._replace(is_variant=name != "audio"), scene * SIZES[name], self.now
+                )
         return self.speed.slowdown(self.now).shares
 
 
