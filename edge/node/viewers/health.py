@@ -91,8 +91,11 @@ class HealthMonitor:
         self.quality = quality_of(survey.reports, self._place, self.viewers_min, self.meter.viewers.share)
         # The census knows which viewers have left, and which also count at other nodes.
         part = self.census.own
+        share = part.share and max(
+            part.share, 1 / (sum(survey.viewers.values()) or 1)
+        )  # never less than one viewer
         viewers = {
-            (zone, isp, state): count * (part.troubled_share if state.is_trouble else part.share)
+            (zone, isp, state): count * (part.troubled_share if state.is_trouble else share)
             for (zone, isp, state), count in survey.viewers.items()
         }
         own_zone, *others = by_place(viewers, self._place, self.viewers_min)
