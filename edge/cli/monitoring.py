@@ -27,10 +27,9 @@ _LOOPBACK = re.compile(r"127\.[0-9.]+|::1|localhost")
 @click.option("--job", default=files.JOB, show_default=True, help="The job in Prometheus that has the nodes.")
 @click.option(
     "--runbook-url",
-    default=files.RUNBOOK_URL,
-    show_default=True,
     metavar="URL",
-    help="URL of the runbook pages, for alerts and panels; {alert} stands for the name of the alert.",
+    help="URL of the runbook pages, for alerts and panels; {alert} stands for the name of the alert. "
+    "Default: those that the node at --admin serves.",
 )
 @click.option(
     "--scrape",
@@ -38,7 +37,7 @@ _LOOPBACK = re.compile(r"127\.[0-9.]+|::1|localhost")
     help="Also write a configuration for Prometheus, with the members that the node at --admin knows.",
 )
 @connection_options
-def monitoring(directory: str, job: str, runbook_url: str, scrape: bool, admin: str) -> None:
+def monitoring(directory: str, job: str, runbook_url: str | None, scrape: bool, admin: str) -> None:
     """Write Prometheus alerts and Grafana dashboards.
 
     They are those of the Helm chart. Run it again after an update: it replaces its own files in DIRECTORY.
@@ -46,6 +45,7 @@ def monitoring(directory: str, job: str, runbook_url: str, scrape: bool, admin: 
     if not _JOB.fullmatch(job):
         raise ConfigError("--job", f"{job!r} is not the name of a job", "use letters, digits and ._/-")
     folder = Path(directory).absolute()
+    runbook_url = runbook_url or admin + files.RUNBOOK_PATH
     texts = {files.ALERTS_FILE: files.alert_rules(job, runbook_url)}
     boards = files.dashboards(runbook_url)
     texts |= {f"{files.DASHBOARDS_FOLDER}/{name}": text for name, text in boards.items()}

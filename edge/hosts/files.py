@@ -177,11 +177,12 @@ def _install_script(zone: Zone, name: str, files: Files) -> str:
 
 def _monitoring_files(cluster: Cluster, token: str) -> Files:
     urls = {name: f"http://{Address(address, ADMIN_PORT)}" for name, address in cluster.nodes.items()}
+    runbook_url = next(iter(urls.values())) + monitoring.RUNBOOK_PATH
     texts = {
         monitoring.PROMETHEUS_FILE: monitoring.prometheus_config(urls, token=token),
-        monitoring.ALERTS_FILE: monitoring.alert_rules(),
+        monitoring.ALERTS_FILE: monitoring.alert_rules(runbook_url=runbook_url),
     }
     files = {Path("/", name): File(text.encode(), "prometheus") for name, text in texts.items()}
-    for name, text in monitoring.dashboards().items():
+    for name, text in monitoring.dashboards(runbook_url).items():
         files[Path("/", monitoring.DASHBOARDS_FOLDER, name)] = File(text.encode())
     return files

@@ -9,6 +9,7 @@ from prometheus_client.core import Metric
 from prometheus_client.registry import Collector
 
 from edge.admin.port import AdminPort
+from edge.admin.viewers_json import viewers_json
 from edge.dns.supervisor import NameServer
 from edge.gossip import GossipNode
 from edge.kubernetes.platform import Kubernetes
@@ -17,6 +18,7 @@ from edge.metrics.cache import stream_metrics
 from edge.metrics.families import counter, gauge
 from edge.metrics.health import census_metrics, health_metrics, reroute_metrics
 from edge.metrics.routing import cdn_metrics, dns_metrics
+from edge.metrics.summary import summary_metrics
 from edge.net.backup import BackupSocket
 from edge.net.discovery import Discovery
 from edge.net.file_watcher import FileWatcher
@@ -128,6 +130,8 @@ class NodeCollector(Collector):
         yield from viewers.routing_metrics(serving.traffic, serving.routes, serving.traffic.viewers.share)
         yield from health_metrics(serving.health, node.view(), serving.cache.services)
         yield from census_metrics(serving.census, sources.streams_max)
+        summary = viewers_json(serving.health.cluster(), 0, serving.health.streams, sources.streams.status())
+        yield from summary_metrics(summary, node.view(), sources.cluster)
         yield from reroute_metrics(sources.rerouter)
         yield from viewers.admission_metrics(serving.sessions, serving.editor)
         yield from viewers.quality_metrics(serving.quality, serving.health.survey.reports_read)

@@ -23,7 +23,7 @@ from edge.state.view import ClusterView
 
 
 def health_metrics(health: HealthMonitor, view: ClusterView, services: ServiceIndex) -> Iterator[Metric]:
-    """What the first row of the dashboard Match overview shows."""
+    """The health of this node's own viewers."""
     places = health.own.places
     capped = Counter[tuple[str, str, str]]()
     for cap in health.own.capped:

@@ -620,8 +620,8 @@ monitoring:
     labels: {}
     # -- Labels for all alerts.
     alertLabels: {}
-    # -- URL of the runbook pages, for alerts and panels. `{alert}` is replaced by the name of the alert. Default: the path in this repository.
-    runbookUrl: docs/runbooks/{alert}.md
+    # -- URL of the runbook pages, for alerts and panels. `{alert}` is replaced by the name of the alert. Each node serves them at its admin port. The default opens with the `kubectl port-forward` for the live page.
+    runbookUrl: http://127.0.0.1:7701/runbooks/{alert}
     # -- Additional rules.
     extraRules: []
   dashboards:

@@ -39,7 +39,7 @@ async def test_it_replaces_its_own_files_and_keeps_others(tmp_path):
     assert (tmp_path / "prometheus.yml").read_text() == "mine"
     written = {path.name: json.loads(path.read_text("utf-8")) for path in tmp_path.glob("dashboards/*")}
     assert {name: one["panels"] for name, one in written.items()} == {
-        board.path.name: board.json()["panels"] for board in BOARDS
+        board.path.name: board.with_links()["panels"] for board in BOARDS
     }
 
 

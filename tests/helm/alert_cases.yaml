@@ -21,8 +21,25 @@
     edge_viewers_refused{pod="edge-1",reason="token_key"}: 0x7 90x12 0x19
   alerts:
     EdgeViewersInTrouble 2 3 6:
-      critical zone=pune: 6% of the viewers in zone pune are in trouble or refused.
-      critical zone=goa: 75% of the viewers in zone goa are in trouble or refused.
+      critical: 75% of the viewers in the worst zone are in trouble or refused.
+- name: 6% of a zone are enough; 4 of 10 are too few, and 4% too small a share
+  series:
+    edge_viewers{zone="pune",isp="jio"}: 50x40
+    edge_viewers_troubled{zone="pune",isp="jio",reason="late"}: 0x7 3x12 0x19
+    edge_viewers{zone="leh"}: 5x40
+    edge_viewers_troubled{zone="leh",reason="late"}: 2x40
+  alerts:
+    EdgeViewersInTrouble 2 3 6:
+      critical: 6% of the viewers in the worst zone are in trouble or refused.
+- name: a node is cut off from the others and from its viewers, and is still scraped
+  series:
+    edge_node_info{pod="edge-0",name="edge-0",zone="pune"}: 1x40
+    edge_node_info{pod="edge-1",name="edge-1",zone="goa"}: 1x40
+    edge_viewers_silent{pod="edge-1",zone="goa"}: 0x7 100x7 0x24
+    edge_viewers_unreachable{pod="edge-0",member="edge-1",zone="goa"}: _x8 100x7 stale
+  alerts:
+    EdgeViewersInTrouble 2 3 5:
+      critical: 100% of the viewers in the worst zone are in trouble or refused.
 - name: a forgotten tab on an old stream, and nobody else
   series:
     edge_viewers{pod="edge-0",zone="pune"}: 1x40
@@ -39,7 +56,7 @@
     edge_viewers_unreachable{member="edge-2",zone="pune"}: _x8 100x7 stale
   alerts:
     EdgeViewersInTrouble 2 3 5:
-      critical zone=pune: 25% of the viewers in zone pune are in trouble or refused.
+      critical: 25% of the viewers in the worst zone are in trouble or refused.
 - name: a partition in which both sides serve their viewers
   series:
     edge_node_info{pod="edge-0",name="edge-0",zone="pune"}: 1x40
@@ -105,6 +122,9 @@
       warning: Nodes disagree on which members are alive; the cluster may be split.
 - name: a network partition, and a node that degrades its service
   series:
+    edge_members{status="unreachable"}: 0x8 1x20 0x400
+    edge_members{pod="edge-0",status="alive"}: 3x8 2x20 3x400
+    edge_members{pod="edge-1",status="alive"}: 3x8 1x20 3x400
     edge_partition_lost{pod="edge-0"}: 0x8 1x20 0x400
     edge_partition_lost{pod="edge-1"}: 0x8 2x20 0x400
     edge_monsoon_level{pod="edge-0"}: 1x60 1x400
@@ -113,7 +133,9 @@
     EdgePartition 2 4 40:
       warning: A network partition splits the cluster; the smaller side has lost up to 2 members.
     EdgeMonsoon 2.5 5 40:
-      warning pod=edge-1: edge-1 has a lasting shortage (monsoon mode, level 2).
+      warning: Nodes have a lasting shortage (monsoon mode, up to level 2).
+    EdgeMemberUnreachable 5: {}
+    EdgeViewsDiffer 5: {}
 - name: the event loop
   series:
     edge_event_loop_lag_seconds{pod="edge-0"}: 0.002x8 0.25x40 0.002x400
@@ -307,9 +329,8 @@
     EdgeOriginNotSpared 45: {}
 - name: no capacity left
   series:
-    edge_streams: 700x20 900x60 600x100
-    edge_safe_load_viewers{pod="edge-0",binding="streams"}: 1000x180
-    edge_safe_load_viewers{pod="edge-1",binding="bandwidth"}: 1000x180
+    edge_cluster_viewers: 1400x20 1800x60 1200x100
+    edge_cluster_capacity_viewers: 2000x180
     edge_admission_refused_total{pod="edge-0",reason="full"}: 0x20 1+2x60 121x100
     edge_admission_refused_total{pod="edge-1",reason="capped"}: 0+9x180
   alerts:

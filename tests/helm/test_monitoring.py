@@ -71,7 +71,9 @@ def test_the_pod_monitor_selects_the_pods():
 
 def test_alerts_have_a_runbook_and_select_only_this_release():
     default = alerts("monitoring.prometheusRule.enabled=true")
-    assert all((ROOT / one["annotations"]["runbook_url"]).is_file() for one in default)
+    for one in default:
+        assert one["annotations"]["runbook_url"] == f"http://127.0.0.1:7701/runbooks/{one['alert']}"
+        assert (ROOT / f"docs/runbooks/{one['alert']}.md").is_file()
     assert len(alerts()) >= 30
     for one in alerts():
         assert one["annotations"]["runbook_url"] == f"https://docs.example/{one['alert']}"
@@ -80,6 +82,12 @@ def test_alerts_have_a_runbook_and_select_only_this_release():
         selectors = re.findall(r"\{([^}]*)\}", one["expr"])
         assert selectors
         assert all('namespace="video",job="edge"' in selector for selector in selectors), one["alert"]
+
+
+def test_releases_of_one_cluster_give_their_alerts_the_same_labels():
+    """Alertmanager then takes them for one alert."""
+    assert {one["labels"]["job"] for one in alerts(RULES | {"clusterId": "india"})} == {"india"}
+    assert not any("job" in one["labels"] for one in alerts())
 
 
 def test_own_labels_and_rules_are_added():

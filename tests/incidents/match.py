@@ -31,6 +31,7 @@ class Scrape(NamedTuple):
     at_s: float  # Unix time
     metrics: dict[str, str | None]  # by node; None if it does not answer
     summary: dict  # `viewers` of a node's view, with which the live page and `edge top` begin
+    views: dict[str, dict]  # of the nodes that answer
     stalled: float  # the share of its viewers that the load test counts as stalled
 
 
@@ -62,11 +63,11 @@ class Match:
     async def start_node(self, zone):
         await self.cluster.start_node(zone, **self._settings[zone])
 
-    async def arrive(self, count, over_s=4, *, has_fallback=False, **access):
+    async def arrive(self, count, over_s=4, *, has_fallback=False, zones=ZONES, **access):
         """Let viewers come to their zones. With a fallback, their page knows the other zones."""
         for _ in range(count):
-            first = len(self._zones) % len(ZONES)
-            order = (ZONES[first:] + ZONES[:first])[: len(ZONES) if has_fallback else 1]
+            first = len(self._zones) % len(zones)
+            order = (zones[first:] + zones[:first])[: len(zones) if has_fallback else 1]
             urls = tuple(self.cluster.nodes[zone].public + STREAM for zone in order)
             profile = ViewerProfile(urls, Ticket(Access(**access), len(self._zones)))
             viewer = Viewer(profile, self._counters, self._limit, self._rng, time.monotonic())
@@ -120,16 +121,16 @@ class Match:
         await asyncio.gather(*(node.crash() for node in self.cluster.nodes.values()))
 
     async def _scrape(self):
-        at_s, metrics, summary = time.time(), dict.fromkeys(ZONES), None
+        at_s, metrics, views = time.time(), dict.fromkeys(ZONES), {}
         states = [set(viewer.states(time.monotonic())) for viewer in self.viewers]
         stalled = sum("stalled" in one for one in states) / max(1, sum("viewers" in one for one in states))
         for zone in ZONES:
             with suppress(aiohttp.ClientError, TimeoutError):
                 async with asyncio.timeout(1):
-                    summary = summary or (await self.cluster.get(zone, "/v1/view"))["viewers"]
+                    views[zone] = await self.cluster.get(zone, "/v1/view")
                     async with self.cluster.http.get(f"{self.cluster.nodes[zone].admin}/metrics") as response:
                         metrics[zone] = await response.text()
-        return Scrape(at_s, metrics, summary, stalled)
+        return Scrape(at_s, metrics, next(iter(views.values()))["viewers"], views, stalled)
 
     @web.middleware
     async def _change_response(self, request, handler):

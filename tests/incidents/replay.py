@@ -15,12 +15,11 @@ from monitoring.prometheus import Seen, Settings, started
 from programs import output_of
 
 OVERVIEW = json.loads(monitoring.dashboards()["match-overview.json"])
-FIRST_ROW = {panel["title"]: panel for panel in OVERVIEW["panels"] if panel["gridPos"]["y"] == 0}
+TILES = {panel["title"]: panel for panel in OVERVIEW["panels"] if panel["type"] == "stat"}
+FIRST_ROW = {title: panel for title, panel in TILES.items() if panel["gridPos"]["y"] == 0}
 (_ALERTS,) = yaml.safe_load(monitoring.alert_rules())["groups"]
 PAGING = [rule for rule in _ALERTS["rules"] if rule["labels"]["severity"] == "critical"]
-_QUERIES = [
-    one["expr"] for one in (*PAGING, *(one for panel in FIRST_ROW.values() for one in panel["targets"]))
-]
+_QUERIES = [one["expr"] for one in (*PAGING, *(one for panel in TILES.values() for one in panel["targets"]))]
 _NAMES = set(re.findall(r"edge_\w+", " ".join(_QUERIES)))
 _SAMPLE = re.compile(r"^(\w+)(?:\{(.*)\})? (\S+)$", re.MULTILINE)
 
@@ -32,9 +31,9 @@ class Replay:
         self._prometheus, self._scrapes = prometheus, scrapes
 
     async def panel(self, title, scrape):
-        """The values of a panel of the first row, with their labels."""
-        (target,) = FIRST_ROW[title]["targets"]
-        series = await self._ask(filled(target["expr"], cluster="edge", zone=".*"), scrape)
+        """The values of a tile, with their labels."""
+        queries = [filled(target["expr"], cluster="edge", zone=".*") for target in TILES[title]["targets"]]
+        series = [one for query in queries for one in await self._ask(query, scrape)]
         assert series, f"{title} shows no data"
         return [(float(one["value"][1]), one["metric"]) for one in series]
 

@@ -8,6 +8,7 @@ from statistics import mean
 
 import pytest
 
+from edge.cli import top_data
 from edge.public.signing.keys import new_key
 from incidents.match import SCRAPE_S, STREAM, ZONES, Match
 from incidents.replay import replayed
@@ -131,6 +132,43 @@ async def test_viewers_beyond_a_partition_are_unknown(match, monkeypatch):
     assert (unknown["zones"], unknown["viewers"], unknown["missing"]) == (["mumbai", "pune"], 6, 6)
     assert during[-1].summary["level"] == "warning"
     assert (after[-1].summary["level"], after[-1].summary["unknown"]) == ("ok", None)
+
+
+@pytest.mark.parametrize("has_fallback", [False, pytest.param(True, marks=pytest.mark.nightly)])
+async def test_each_tile_agrees_with_edge_top_while_a_zone_is_cut_off(
+    match, http, tmp_path, monkeypatch, has_fallback
+):
+    """Prometheus still reaches the oldest node, but its viewers and the other nodes do not."""
+    await match.start(node_capacity=VIEWERS)
+    await match.arrive(VIEWERS, has_fallback=has_fallback)
+    await asyncio.sleep(12)
+    match.separate("delhi", monkeypatch)
+    await match.lose_load_balancer("delhi")
+    if has_fallback:  # they load the page again
+        await match.arrive(VIEWERS // 3, zones=ZONES[1:])
+    scrapes = await match.record(INCIDENT_S)
+    await match.end()
+    async with replayed(http, scrapes, tmp_path) as replay:
+        for scrape in scrapes[1:]:
+            view = scrape.views["mumbai"]
+            head, viewers = top_data.build_snapshot(view, view["monsoon"], None).head, view["viewers"]
+            expected = {
+                "Viewers": [head.streams],
+                "Load": [pytest.approx(head.ratio)],
+                "Nodes alive": [2, 1],
+                "In trouble": [viewers["trouble"]["share"]],
+                "Refused": [viewers["refused"]["share"]],
+                "Where": [place["share"] for place in viewers["places"]] or [0],
+                "Live streams": [len(viewers["streams"]["advancing"])],
+                "Capped": [viewers["capped"]["viewers"]],
+                "Unknown": [0, 0],
+            }
+            assert {
+                title: [value for value, _ in await replay.panel(title, scrape)] for title in expected
+            } == expected
+        assert await replay.pages() == (set() if has_fallback else PAGE)
+    assert viewers["trouble"]["viewers"] == (0 if has_fallback else VIEWERS // 3)
+    assert head.capacity == 2 * VIEWERS
 
 
 async def test_viewers_under_a_cap_show_at_other_nodes(match):

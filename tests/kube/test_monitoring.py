@@ -26,6 +26,7 @@ from monitoring.boards import (
     ONLY_WITH_SERVICES,
     ONLY_WITH_TOKENS,
     filled,
+    panels_of,
 )
 from monitoring.prometheus import Prometheus
 
@@ -60,7 +61,7 @@ async def panels_without_data(prometheus, live, boards):
         "__rate_interval": "30s",
     }
     found = set()
-    for panel in (panel for board in boards for panel in board["panels"]):
+    for panel in (panel for board in boards for panel in panels_of(board)):
         for target in panel["targets"]:
             queries = {filled(target["expr"], **values, node=name) for name in live.names()}
             series = [one for query in sorted(queries) for one in await prometheus.ask(query)]

@@ -72,7 +72,7 @@ async def queries_without_data(prometheus):
     empty = set()
     values = {"cluster": "demo", "zone": ".*", "node": "pune", "__rate_interval": "15s"}
     for board in BOARDS:
-        for panel in board.json()["panels"]:
+        for panel in board.panels():
             for target in panel["targets"]:
                 series = await prometheus.ask(filled(target["expr"], **values))
                 if not any(math.isfinite(float(one["value"][1])) for one in series):
@@ -95,7 +95,7 @@ async def variable_values(prometheus):
 
 
 def test_listed_queries_exist():
-    panels = [panel for board in BOARDS for panel in board.json()["panels"]]
+    panels = [panel for board in BOARDS for panel in board.panels()]
     queries = {(panel["title"], target["legendFormat"]) for panel in panels for target in panel["targets"]}
     assert queries >= WITHOUT_DATA
 

@@ -1,12 +1,18 @@
 """The dashboards that the chart ships."""
 
 import json
+import re
 from dataclasses import dataclass
 from pathlib import Path
 
 from helm.render import CHART
 
 PLACE = CHART / "dashboards"
+
+
+def panels_of(board):
+    """Those with queries, also in collapsed rows."""
+    return [panel for one in board["panels"] for panel in one.get("panels", [one])]
 
 
 @dataclass(frozen=True)
@@ -22,10 +28,18 @@ class Board:
     def title(self):
         return self.json()["title"]
 
+    def with_links(self):
+        """As it is shipped by default: the names of alerts link to their runbooks."""
+        link = r"[\g<0>](http://127.0.0.1:7701/runbooks/\g<0>)"
+        return json.loads(re.sub(r"\bEdge[A-Z]\w+", link, self.path.read_text("utf-8")))
+
+    def panels(self):
+        return panels_of(self.json())
+
     def expressions(self):
         """All PromQL expressions."""
         board = self.json()
-        queries = [query for panel in board["panels"] for query in panel["targets"]]
+        queries = [query for panel in self.panels() for query in panel["targets"]]
         return [one["expr"] for one in [*queries, *board["annotations"]["list"]]]
 
 
@@ -37,7 +51,7 @@ BOARDS = [
 
 def queries_of(*titles):
     """Title and legend of each query in the panels with these titles."""
-    panels = {panel["title"]: panel for board in BOARDS for panel in board.json()["panels"]}
+    panels = {panel["title"]: panel for board in BOARDS for panel in board.panels()}
     return {(title, target["legendFormat"]) for title in titles for target in panels[title]["targets"]}
 
 

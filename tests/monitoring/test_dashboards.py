@@ -12,7 +12,15 @@ import yaml
 from edge import monitoring
 from helm.alerts import alerts
 from helm.render import Where, render
-from monitoring.boards import BOARDS, PLACE, Board, filled
+from monitoring.boards import (
+    BOARDS,
+    ONLY_IN_LARGE_ZONES,
+    ONLY_WITH_DNS,
+    ONLY_WITH_SERVICES,
+    PLACE,
+    Board,
+    filled,
+)
 from needs import needs
 from wait import PATIENCE_S
 
@@ -52,7 +60,7 @@ def test_queries_are_valid_promql(tmp_path):
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-# Two nodes without viewers. Each case adds series or replaces them, and has the labels and values of some panels.
+# Two nodes without viewers
 IDLE = {
     'edge_node_info{instance="a",name="a",zone="pune",cluster="x"}': 1,
     'edge_node_info{instance="b",name="b",zone="goa",cluster="x"}': 1,
@@ -63,90 +71,32 @@ IDLE = {
     'edge_live_streams{instance="a",service_name="-",state="advancing"}': 0,
     'edge_live_streams{instance="a",service_name="-",state="stuck"}': 0,
 }
-NOWHERE = {'zone="any zone",reason="no trouble"': 0}
-FEW = 'few="(few viewers)"'
-FIRST_ROW_CASES = {
-    "idle": (
-        {},
-        {
-            "Viewers": {"": 0},
-            "In trouble": {"": 0},
-            "Refused": {'reason="nobody"': 0},
-            "Live streams": {'state="advancing",streams="0"': 0},
-            "Where": NOWHERE,
-            "Capped": {'zone="any zone",reason="no cap"': 0},
-        },
-    ),
-    "a node returns, a cap and a moved stream": (
-        {
-            'edge_streams{instance="a"}': 54,
-            'edge_cluster_viewers{instance="a"}': 44,
-            'edge_cluster_viewers{instance="b"}': 3,
-            'edge_viewers_capped{instance="a",zone="goa",isp="jio",reason="quality"}': 20,
-            'edge_viewers_capped{instance="b",zone="goa",isp="jio",reason="quality"}': 2,
-            'edge_stream_moved{instance="a",service_name="tv",origin="http://b"}': 1,
-            'edge_stream_moved{instance="b",service_name="tv",origin="http://b"}': 1,
-        },
-        {
-            "Viewers": {"": 44},
-            "Live streams": {'service_name="tv",streams="1"': 0.5},
-            "Capped": {'zone="goa",isp="jio",reason="quality"': 22},
-        },
-    ),
-    "a partition, and one viewer of a small provider is late": (
-        {
-            'edge_viewers{instance="a",zone="pune"}': 98,
-            'edge_partition_lost{instance="a"}': 1,
-            'edge_cluster_viewers{instance="a"}': 98,
-            'edge_stream_viewers{instance="a",stream="/a.m3u8"}': 98,
-            'edge_stream_viewers{instance="b",stream="other"}': 2,
-            'edge_viewers{instance="b",zone="goa",isp="tiny"}': 2,
-            'edge_viewers_troubled{instance="b",zone="goa",isp="tiny",reason="late"}': 1,
-            'edge_viewers_unreachable{instance="b",member="a",zone="pune"}': 98,
-        },
-        {"Viewers": {"": 100}, "In trouble": {FEW: 0.01}, "Where": NOWHERE},
-    ),
-    "a lost machine, two reasons at one provider, refusals and a stuck stream": (
-        {
-            'edge_streams{instance="a"}': 60,
-            'edge_viewers{instance="a",zone="pune",isp="jio"}': 60,
-            'edge_viewers_troubled{instance="a",zone="pune",isp="jio",reason="stuck"}': 5,
-            'edge_viewers_troubled{instance="a",zone="pune",isp="jio",reason="late"}': 1,
-            'edge_viewers_unreachable{instance="a",member="c",zone="leh"}': 40,
-            'edge_viewers_unreachable{instance="b",member="c",zone="leh"}': 40,
-            'edge_viewers_refused{instance="a",reason="country"}': 20,
-            'edge_live_streams{instance="a",service_name="tv",state="stuck"}': 2,
-            'edge_live_streams{instance="b",service_name="tv",state="stuck"}': 1,
-        },
-        {
-            "Viewers": {"": 60},
-            "In trouble": {"": 0.46},
-            "Refused": {'reason="country"': 0.25},
-            "Live streams": {'service_name="tv",state="stuck",streams="2"': 1},
-            "Where": {'zone="leh",reason="vanished"': 1, 'zone="pune",isp="jio",reason="stuck"': 0.1},
-        },
-    ),
-}
 
 
 @pytest.mark.integration
 @needs("promtool")
-def test_values_of_the_first_row(tmp_path):
-    def query(title, samples):
-        (target,) = FIRST_ROW[title]["targets"]
-        expected = [{"labels": f"{{{labels}}}", "value": value} for labels, value in samples.items()]
-        return {"expr": filled(target["expr"], cluster="x", zone=".*"), "exp_samples": expected}
+def test_the_first_row_is_that_of_the_oldest_node_on_the_largest_side(tmp_path):
+    views = {"oldest": (2, 44), "restarted": (1, 3), "cut-off": (1, 90)}
+    series = {
+        'edge_cluster_view_rank{instance="other",cluster="y"}': 9,
+        'edge_cluster_viewers{instance="other"}': 7,
+    }
+    for name, (rank, viewers) in views.items():
+        series[f'edge_cluster_view_rank{{instance="{name}",cluster="x"}}'] = rank
+        series[f'edge_cluster_viewers{{instance="{name}"}}'] = viewers
+    check_with_promtool([case_of(series, FIRST_ROW["Viewers"]["targets"], [44])], tmp_path)
 
-    tests = [
-        {
-            "name": name,
-            "interval": "1m",
-            "input_series": [{"series": key, "values": str(one)} for key, one in (IDLE | series).items()],
-            "promql_expr_test": [query(title, samples) for title, samples in panels.items()],
-        }
-        for name, (series, panels) in FIRST_ROW_CASES.items()
-    ]
-    check_with_promtool(tests, tmp_path)
+
+def test_the_queries_of_the_overview_are_short():
+    assert max(map(len, Board(PLACE / "match-overview.json").expressions())) <= 300
+
+
+def test_panels_of_optional_features_are_in_collapsed_rows():
+    open_panels = {panel["title"] for board in BOARDS for panel in board.json()["panels"]}
+    optional = {title for title, _ in ONLY_IN_LARGE_ZONES | ONLY_WITH_DNS | ONLY_WITH_SERVICES}
+    assert not open_panels & {*optional, "Worker processes", "nginx, by what its cache did"}
+    rows = [panel for board in BOARDS for panel in board.json()["panels"] if panel["type"] == "row"]
+    assert {row["collapsed"] for row in rows} == {True}
 
 
 def check_with_promtool(tests, folder):
@@ -174,7 +124,7 @@ def case_of(series, targets, values):
 @pytest.mark.integration
 @needs("promtool")
 def test_queries_have_a_value_only_while_a_node_is_scraped(tmp_path):
-    targets = [one for board in BOARDS for panel in board.json()["panels"] for one in panel["targets"]]
+    targets = [one for board in BOARDS for panel in board.panels() for one in panel["targets"]]
     zeros = [one for one in targets if one["legendFormat"] in ("Nothing is short.", "moved", "caps")]
     nothing_short = [one for one in zeros if "shortage" in one["expr"]]
     assert (len(zeros), len(nothing_short)) == (4, 2)
@@ -191,7 +141,7 @@ def test_queries_have_a_value_only_while_a_node_is_scraped(tmp_path):
 @each_board
 def test_panels_without_data_say_so(board):
     """Grafana gives an empty tile the colour of its lowest threshold, and no name."""
-    for panel in board.json()["panels"]:
+    for panel in board.panels():
         defaults = panel["fieldConfig"]["defaults"]
         assert defaults.get("noValue", "No data").startswith("No data"), panel["title"]
         if panel["type"] == "stat":
@@ -223,7 +173,8 @@ def test_variables_are_used_and_kept_by_links(board):
 @each_board
 def test_panels_have_distinct_ids_and_do_not_overlap(board):
     panels = board.json()["panels"]
-    assert len({one["id"] for one in panels}) == len({one["title"] for one in panels}) == len(panels)
+    every = [*board.panels(), *(one for one in panels if one["type"] == "row")]
+    assert len({one["id"] for one in every}) == len({one["title"] for one in every}) == len(every)
     places = [one["gridPos"] for one in panels]
     assert all(one["x"] + one["w"] <= 24 for one in places)
     for a, b in combinations(places, 2):
@@ -234,7 +185,7 @@ def test_panels_have_distinct_ids_and_do_not_overlap(board):
 @each_board
 def test_panels_have_a_description_a_unit_and_legends(board):
     names = {one["alert"] for one in alerts()}
-    for panel in board.json()["panels"]:
+    for panel in board.panels():
         assert re.fullmatch(r".{15,}\.", panel["description"]), panel["title"]
         assert set(re.findall(r"\bEdge[A-Z]\w+", panel["description"])) <= names
         assert panel["fieldConfig"]["defaults"]["unit"] in UNITS
@@ -249,7 +200,15 @@ def test_panels_have_a_description_a_unit_and_legends(board):
 
 def test_each_panel_of_the_first_row_links_to_dashboards_that_exist():
     paths = {f"/d/{board.json()['uid']}" for board in BOARDS}
-    assert list(FIRST_ROW) == ["Viewers", "In trouble", "Refused", "Live streams", "Where", "Capped"]
+    assert list(FIRST_ROW) == [
+        "Viewers",
+        "In trouble",
+        "Refused",
+        "Live streams",
+        "Where",
+        "Capped",
+        "Unknown",
+    ]
     for panel in FIRST_ROW.values():
         assert panel["links"] == panel["fieldConfig"]["defaults"]["links"] != []
         assert {link["url"].partition("?")[0] for link in panel["links"]} <= paths
@@ -273,7 +232,7 @@ def test_the_chart_ships_each_dashboard_as_a_config_map():
     )
     assert len({one["metadata"]["name"] for one in made}) == len(BOARDS)
     shipped = {name: json.loads(text) for one in made for name, text in one["data"].items()}
-    assert shipped == {board.path.name: board.json() for board in BOARDS}
+    assert shipped == {board.path.name: board.with_links() for board in BOARDS}
     for one in made:
         assert one["metadata"]["namespace"] == "grafana"
         assert one["metadata"]["labels"]["board"] == "yes"

@@ -1,4 +1,4 @@
-"""The count of the cluster's viewers by stream, for people to read. No decision about a viewer depends on it.
+"""The count of the cluster's viewers by stream, for people to read. Admission and routing do not depend on it.
 
 In each interval, every node asks the same one for the result. That one asks all for their counts, once. It keeps
 nothing between intervals, so any other node can take its place. A node that gets no result counts by itself.

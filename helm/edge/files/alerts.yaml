@@ -4,22 +4,25 @@
 groups:
   - name: edge
     rules:
-      # A member that is still scraped reports its own viewers, although other nodes cannot reach it.
+      # The worst zone counts. A member that is still scraped reports its own viewers, although other nodes cannot reach it.
+      # If these have fallen silent there and have appeared nowhere else, they are lost after all.
       - alert: EdgeViewersInTrouble
         expr: >-
-          (sum by (namespace, job, zone) (edge_viewers_troubled{job="edge"}
+          max by (namespace, job) ((sum by (namespace, job, zone) (edge_viewers_troubled{job="edge"}
             or edge_viewers_refused{job="edge"} * on (namespace, job, instance) group_left (zone) edge_node_info{job="edge"}
             or max by (namespace, job, member, zone) (edge_viewers_unreachable{job="edge"})
-            unless on (namespace, job, member) label_join(edge_node_info{job="edge"}, "member", "", "name")) >= 5)
+            unless on (namespace, job, member) (label_join(edge_node_info{job="edge"}, "member", "", "name")
+              unless on (namespace, job, instance) edge_viewers_silent{job="edge"} > 0)) >= 5)
           / sum by (namespace, job, zone) (edge_viewers{job="edge"}
             or edge_viewers_refused{job="edge"} * on (namespace, job, instance) group_left (zone) edge_node_info{job="edge"}
             or max by (namespace, job, member, zone) (edge_viewers_unreachable{job="edge"})
-            unless on (namespace, job, member) label_join(edge_node_info{job="edge"}, "member", "", "name")) >= 0.05
+            unless on (namespace, job, member) (label_join(edge_node_info{job="edge"}, "member", "", "name")
+              unless on (namespace, job, instance) edge_viewers_silent{job="edge"} > 0))) >= 0.05
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the viewers in zone {{ $labels.zone }} are in trouble or refused."
-          runbook_url: docs/runbooks/EdgeViewersInTrouble.md
+          summary: "{{ $value | humanizePercentage }} of the viewers in the worst zone are in trouble or refused."
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeViewersInTrouble
       - alert: EdgeClusterDown
         expr: >-
           max by (namespace, job) (up{job="edge"}) == 0 or absent(up{job="edge"})
@@ -29,65 +32,68 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No node can be scraped, or viewers can reach none; their trouble cannot be measured.
-          runbook_url: docs/runbooks/EdgeClusterDown.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeClusterDown
       - alert: EdgeNodeDown
         expr: up{job="edge"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: Prometheus cannot scrape {{ $labels.pod }}.
-          runbook_url: docs/runbooks/EdgeNodeDown.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeNodeDown
       - alert: EdgeMemberUnreachable
-        expr: max by (namespace, job) (edge_members{job="edge",status="unreachable"}) > 0
+        expr: >-
+          max by (namespace, job) (edge_members{job="edge",status="unreachable"}) > 0
+          unless on (namespace, job) edge_partition_lost{job="edge"} > 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: Up to {{ $value }} members do not answer and did not leave the cluster.
-          runbook_url: docs/runbooks/EdgeMemberUnreachable.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeMemberUnreachable
       - alert: EdgeViewsDiffer
         expr: >-
           max by (namespace, job) (edge_members{job="edge",status="alive"})
           - min by (namespace, job) (edge_members{job="edge",status="alive"}) > 0
+          unless on (namespace, job) edge_partition_lost{job="edge"} > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: Nodes disagree on which members are alive; the cluster may be split.
-          runbook_url: docs/runbooks/EdgeViewsDiffer.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeViewsDiffer
       - alert: EdgePartition
         expr: max by (namespace, job) (edge_partition_lost{job="edge"}) > 0
         for: 15s
         labels: {severity: warning}
         annotations:
           summary: A network partition splits the cluster; the smaller side has lost up to {{ $value }} members.
-          runbook_url: docs/runbooks/EdgePartition.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgePartition
       - alert: EdgeMonsoon
-        expr: edge_monsoon_level{job="edge"} >= 2
+        expr: max by (namespace, job) (edge_monsoon_level{job="edge"}) >= 2
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.pod }} has a lasting shortage (monsoon mode, level {{ $value }})."
-          runbook_url: docs/runbooks/EdgeMonsoon.md
+          summary: Nodes have a lasting shortage (monsoon mode, up to level {{ $value }}).
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeMonsoon
       - alert: EdgeEventLoopLag
         expr: edge_event_loop_lag_seconds{job="edge"} > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: The event loop of {{ $labels.pod }} lags by {{ $value | humanizeDuration }}; other nodes may suspect it.
-          runbook_url: docs/runbooks/EdgeEventLoopLag.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeEventLoopLag
       - alert: EdgeDnsFails
         expr: edge_dns_answering{job="edge"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: The name server of {{ $labels.pod }} gives no addresses.
-          runbook_url: docs/runbooks/EdgeDnsFails.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeDnsFails
       - alert: EdgeUnroutable
         expr: sum by (namespace, job) (rate(edge_unroutable_total{job="edge"}[2m])) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: Viewers ask for a node, and no node can take them.
-          runbook_url: docs/runbooks/EdgeUnroutable.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeUnroutable
       - alert: EdgeOriginFillsFail
         expr: >-
           sum by (namespace, job) (rate(edge_cache_fill_errors_total{job="edge"}[2m]))
@@ -96,35 +102,35 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the cache fills from the origin fail."
-          runbook_url: docs/runbooks/EdgeOriginFillsFail.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeOriginFillsFail
       - alert: EdgeOriginDown
         expr: count by (namespace, job, origin) (edge_origin_up{job="edge"} == 0) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} nodes have stopped using the origin {{ $labels.origin }} because it fails."
-          runbook_url: docs/runbooks/EdgeOriginDown.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeOriginDown
       - alert: EdgeNoOrigin
         expr: max by (namespace, job) (edge_origin_up{job="edge"}) == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: No node has a working origin; only cached content is served.
-          runbook_url: docs/runbooks/EdgeNoOrigin.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeNoOrigin
       - alert: EdgeStreamStuck
         expr: max by (namespace, job, service_name, origin) (edge_stream_stuck_seconds{job="edge",reason!="ended"}) > 0
         for: 30s
         labels: {severity: warning}
         annotations:
           summary: A live stream from {{ $labels.origin }} has been stuck for {{ $value | humanizeDuration }}, and no origin has anything newer.
-          runbook_url: docs/runbooks/EdgeStreamStuck.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeStreamStuck
       - alert: EdgeStreamMoved
         expr: max by (namespace, job, service_name, origin) (edge_stream_moved{job="edge"}) > 0
         for: 0s
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} live streams have been moved to {{ $labels.origin }} because they stopped at their origin."
-          runbook_url: docs/runbooks/EdgeStreamMoved.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeStreamMoved
       - alert: EdgeCertificateExpires
         expr: >-
           min by (namespace, job) ({__name__=~"edge_(tls|admin)_certificate_expiry_timestamp_seconds",job="edge"})
@@ -133,49 +139,49 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A certificate of the public or the admin port expires in {{ $value | humanizeDuration }}.
-          runbook_url: docs/runbooks/EdgeCertificateExpires.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeCertificateExpires
       - alert: EdgeCertificateUnreadable
         expr: max without (content) (edge_file_rejected{content="tls",job="edge"}) == 1
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} cannot load its changed TLS files and keeps using the old ones."
-          runbook_url: docs/runbooks/EdgeCertificateUnreadable.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeCertificateUnreadable
       - alert: EdgeNginxDown
         expr: edge_nginx_up{job="edge"} == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: nginx in {{ $labels.pod }} does not answer; no viewers are sent to this node.
-          runbook_url: docs/runbooks/EdgeNginxDown.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeNginxDown
       - alert: EdgeNginxLogLost
         expr: rate(edge_nginx_log_skipped_bytes_total{job="edge"}[5m]) > 0 or rate(edge_nginx_log_lost_lines_total{job="edge"}[5m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} misses lines of the nginx access log and reports too little load and popularity."
-          runbook_url: docs/runbooks/EdgeNginxLogLost.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeNginxLogLost
       - alert: EdgeNginxDiskFull
         expr: edge_nginx_disk_full{job="edge"} == 1
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: The cache volume of {{ $labels.pod }} is almost full; nginx stores nothing more.
-          runbook_url: docs/runbooks/EdgeNginxDiskFull.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeNginxDiskFull
       - alert: EdgeNginxPurgeFails
         expr: increase(edge_nginx_purge_errors_total{job="edge"}[5m]) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.pod }} cannot purge some files from the nginx cache; viewers may still get purged content."
-          runbook_url: docs/runbooks/EdgeNginxPurgeFails.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeNginxPurgeFails
       - alert: EdgeCdnDown
         expr: count by (namespace, job, cdn) (edge_cdn_up{job="edge"} == 0) > 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} nodes send no viewers to the CDN {{ $labels.cdn }} because its health checks fail."
-          runbook_url: docs/runbooks/EdgeCdnDown.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeCdnDown
       - alert: EdgeCdnPurgeFails
         expr: >-
           sum by (namespace, job, cdn, outcome)
@@ -184,42 +190,42 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Purges were not carried out at the CDN {{ $labels.cdn }} ({{ $labels.outcome }}); its viewers may still get purged content.
-          runbook_url: docs/runbooks/EdgeCdnPurgeFails.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeCdnPurgeFails
       - alert: EdgeCdnPurgesWait
         expr: max by (namespace, job, cdn) (edge_cdn_purge_oldest_seconds{job="edge"}) > 60
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: A purge has waited {{ $value | humanizeDuration }} for the CDN {{ $labels.cdn }}.
-          runbook_url: docs/runbooks/EdgeCdnPurgesWait.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeCdnPurgesWait
       - alert: EdgeStateNotStored
         expr: edge_state_stored{job="edge"} == 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} cannot write its state file; it keeps new purges and settings in memory only."
-          runbook_url: docs/runbooks/EdgeStateNotStored.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeStateNotStored
       - alert: EdgeRevocationFails
         expr: increase(edge_nginx_revocation_errors_total{job="edge"}[5m]) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.pod }} cannot tell nginx of revocations; revoked viewers may still be served."
-          runbook_url: docs/runbooks/EdgeRevocationFails.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeRevocationFails
       - alert: EdgeAccessLogDrops
         expr: increase(edge_access_log_lines_total{job="edge",outcome!="written"}[5m]) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} drops lines of its access log ({{ $labels.outcome }})."
-          runbook_url: docs/runbooks/EdgeAccessLogDrops.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeAccessLogDrops
       - alert: EdgeSeedsDoNotResolve
         expr: increase(edge_seed_lookup_failures_total{job="edge"}[5m]) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} cannot resolve a seed address; a restarted node may not find the cluster."
-          runbook_url: docs/runbooks/EdgeSeedsDoNotResolve.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeSeedsDoNotResolve
       - alert: EdgeForeignDatagrams
         expr: >-
           sum by (namespace, job, reason)
@@ -228,7 +234,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Datagrams with another key, cluster or version arrive ({{ $labels.reason }}).
-          runbook_url: docs/runbooks/EdgeForeignDatagrams.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeForeignDatagrams
       - alert: EdgePropagationSlow
         expr: >-
           histogram_quantile(0.95, sum by (namespace, job, class, le)
@@ -237,14 +243,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 5% of the {{ $labels.class }} gossip messages are more than {{ $value | humanizeDuration }} old when they arrive.
-          runbook_url: docs/runbooks/EdgePropagationSlow.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgePropagationSlow
       - alert: EdgeClockWrong
         expr: abs(edge_clock_ahead_seconds{job="edge"}) > 2
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: The clock of {{ $labels.pod }} differs from the cluster by {{ $value | humanizeDuration }}.
-          runbook_url: docs/runbooks/EdgeClockWrong.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeClockWrong
       - alert: EdgeStormGuard
         expr: >-
           sum by (namespace, job, pod) (rate(edge_gossip_limited_total{job="edge"}[2m])
@@ -253,7 +259,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} receives more gossip than its rate limit and drops part of it."
-          runbook_url: docs/runbooks/EdgeStormGuard.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeStormGuard
       - alert: EdgeFillsSlow
         expr: >-
           histogram_quantile(0.95, sum by (namespace, job, le)
@@ -262,7 +268,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 5% of the cache fills from the origin take more than {{ $value | humanizeDuration }}.
-          runbook_url: docs/runbooks/EdgeFillsSlow.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeFillsSlow
       - alert: EdgeOriginNotSpared
         expr: >-
           sum by (namespace, job) (rate(edge_origin_requests_total{job="edge"}[5m]))
@@ -271,23 +277,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests reach the origin; the cache hit rate is too low."
-          runbook_url: docs/runbooks/EdgeOriginNotSpared.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeOriginNotSpared
       - alert: EdgeNearCapacity
         expr: >-
-          sum by (namespace, job) (edge_streams{job="edge"})
-          / sum by (namespace, job) (edge_safe_load_viewers{job="edge"}) > 0.85
+          max by (namespace, job) (edge_cluster_viewers{job="edge"} / edge_cluster_capacity_viewers{job="edge"}) > 0.85
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: The nodes use {{ $value | humanizePercentage }} of their current capacity.
-          runbook_url: docs/runbooks/EdgeNearCapacity.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeNearCapacity
       - alert: EdgeViewersRefused
         expr: sum by (namespace, job) (rate(edge_admission_refused_total{job="edge",reason="full"}[2m])) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: New viewers are rejected because no node has capacity left.
-          runbook_url: docs/runbooks/EdgeViewersRefused.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeViewersRefused
       - alert: EdgeScheduleLacksRoom
         expr: >-
           max by (namespace, job) (edge_schedule_needed_streams{job="edge"})
@@ -296,7 +301,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Scheduled events need capacity for {{ $value | humanize }} viewers, and the live nodes have less.
-          runbook_url: docs/runbooks/EdgeScheduleLacksRoom.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeScheduleLacksRoom
       - alert: EdgePlaybackStalls
         expr: >-
           max by (namespace, job, zone) (edge_quality_stall_ratio{job="edge",isp=""}) > 0.05
@@ -305,7 +310,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests in zone {{ $labels.zone }} come from players with an empty buffer."
-          runbook_url: docs/runbooks/EdgePlaybackStalls.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgePlaybackStalls
       - alert: EdgeCacheDisk
         expr: >-
           max by (namespace, job, pod) (edge_cache_disk_full{job="edge"}) == 1
@@ -314,7 +319,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk cache of {{ $labels.pod }} is full or fails; new objects are stored in memory only.
-          runbook_url: docs/runbooks/EdgeCacheDisk.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeCacheDisk
       - alert: EdgeTokensRefused
         expr: >-
           sum by (namespace, job) (rate(edge_signing_refused_total{job="edge"}[5m]))
@@ -324,7 +329,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests are rejected because they have no valid token."
-          runbook_url: docs/runbooks/EdgeTokensRefused.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeTokensRefused
       - alert: EdgeFileUnreadable
         expr: >-
           max without (content) (edge_file_rejected{content!="tls",job="edge"}) == 1
@@ -333,32 +338,32 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} cannot load a changed file of keys, tokens, networks or services and keeps using the old content."
-          runbook_url: docs/runbooks/EdgeFileUnreadable.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeFileUnreadable
       - alert: EdgeKeysWait
         expr: max by (namespace, job, pod) (edge_keys_waiting{job="edge"}) == 1
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} cannot finish a key rotation: a member lacks the new key or still needs the old one."
-          runbook_url: docs/runbooks/EdgeKeysWait.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeKeysWait
       - alert: EdgeMemberNotBelieved
         expr: max by (namespace, job) (edge_trust_quarantined{job="edge"}) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} members are quarantined because their reports are wrong; they get no viewers."
-          runbook_url: docs/runbooks/EdgeMemberNotBelieved.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeMemberNotBelieved
       - alert: EdgeNodeDoubted
         expr: max by (namespace, job, pod) (edge_trust_doubters{job="edge"}) > 1
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} members distrust the reports of {{ $labels.pod }}."
-          runbook_url: docs/runbooks/EdgeNodeDoubted.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeNodeDoubted
       - alert: EdgeAdminRefused
         expr: sum by (namespace, job, pod) (rate(edge_admin_refused_total{job="edge"}[5m])) > 0.5
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: The admin port of {{ $labels.pod }} refuses {{ $value | humanize }} requests and connections per second.
-          runbook_url: docs/runbooks/EdgeAdminRefused.md
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeAdminRefused
