@@ -425,8 +425,9 @@
     edge_monsoon_level: 0x100 1x4 0x254
     edge_event_loop_lag_seconds: 0.002x100 0.15x8 0.004x250
     edge_unroutable_total: '0x360'
-    edge_streams: 200x40 200+75x80 6275x240
-    edge_safe_load_viewers{binding="streams"}: 10000x360
+    edge_cluster_viewers: 400x40 400+150x80 12550x240
+    edge_cluster_capacity_viewers: 20000x360
+    edge_viewers_silent{zone="pune"}: '0x360'
     edge_requests_total: 0+4000x40 160000+30000x320
     edge_origin_requests_total{origin="http://a"}: 0+60x360
     edge_origin_up{origin="http://a"}: 1x360

@@ -38,6 +38,7 @@ LABELS = {
     "format": "hls or dash",
     "isp": "the node's own, or one of PLACES_SHOWN",
     "key": "one series",
+    "level": "ok, unknown, warning or critical",
     "member": "members: gossip.members_max",
     "stream": "admin.metrics_streams_max, and other",
     "mode": "the modes of monsoon",

@@ -24,6 +24,8 @@ CHANGES = {
     "metric edge_cache_prefetched_total": "`edge_cache_prefetched_total`",
     "metric edge_quality_ignored_total": "`edge_quality_ignored_total`",
     "metric edge_quality_overflowed_total": "`edge_quality_overflowed_total`",
+    "option edge monitoring --runbook-url": "`--runbook-url`",
+    "value.monitoring.prometheusRule.runbookUrl": "`runbookUrl`",
     "metric edge_gossip_false_alarms_total": "`edge_gossip_false_alarms_total`",
     "answer GET /v1/cdns.cdns[].slow": "`slow`",
     "printed edge cdns --output json.cdns[].slow": "`slow`",

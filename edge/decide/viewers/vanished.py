@@ -39,6 +39,11 @@ class _Moment(NamedTuple):
     census: Census
     total: int  # of the census
 
+    def viewers_of(self, node: str) -> float:
+        """Its load, without the usual share of those who have left or moved."""
+        loads = sum(self.loads.get(name, 0) for name in self.census.present)
+        return self.loads.get(node, 0) * min(1.0, self.total / loads if loads else 1.0)
+
 
 @dataclass(slots=True)
 class _Loss:
@@ -142,14 +147,13 @@ def _missing(losses: dict[str, _Loss], now: _Moment) -> dict[str, int]:
         before = loss.before
         listed = [hashed for hashed in before.census.present.get(name, ()) if hashed < now.census.below]
         share = sum(hashed not in present for hashed in listed) / len(listed) if listed else 1.0
-        unseen[name] = share * before.loads.get(name, 0)
+        unseen[name] = share * before.viewers_of(name)
         # A growing audience must not hide a loss. But a few unseen sessions may as well have ended by themselves.
-        growth = loss.growth_per_s * (now.at - before.at) if share > _MOST else 0.0
-        expected = max(expected, before.total + growth)
+        if share <= _MOST:
+            loss.growth_per_s = 0.0
+        expected = max(expected, before.total + loss.growth_per_s * (now.at - before.at))
     factor = min(1.0, max(0.0, expected - now.total) / (sum(unseen.values()) or 1))
     missing = {name: round(factor * viewers) for name, viewers in unseen.items()}
     return {
-        name: count
-        for name, count in missing.items()
-        if count > _BACK * losses[name].before.loads.get(name, 0)
+        name: count for name, count in missing.items() if count > _BACK * losses[name].before.viewers_of(name)
     }

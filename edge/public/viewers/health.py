@@ -202,7 +202,10 @@ class HealthMeter:
             session.report = session.report or PlayerReport()
             session.report.add(said.br, said.mtp, now, has_stalled=said.bs)
             self._reports_read += 1
-        session.health.on_segment(segment, now, buffer_s=(said.bl or 0) / 1000, has_stalled=said.bs)
+        took_s = done.ended_s - done.began_s
+        session.health.on_segment(
+            segment, now, took_s=took_s, buffer_s=(said.bl or 0) / 1000, has_stalled=said.bs
+        )
 
     def _begin(self, viewer: str, address: str, request: Request | None, now: float) -> _Session | None:
         """Begin to follow a session. If there are too many, it is tried again at its next request."""

@@ -20,6 +20,7 @@ BUFFER_SEGMENTS = 3  # players begin so far behind the live edge (RFC 8216 §6.3
 _CREDIT_BELOW = 1.05
 _CREDIT_ABOVE = 0.8
 _BUFFER_MAX_S = 60.0
+_START_SEGMENTS = 1.5  # the first one may take so long, since it may be paced or still be encoded
 _SKIPPED_MAX = 32  # segments that a session may have got from other nodes; after more, its track begins anew
 _PAUSE_S = 30.0  # a segment that is later than this ends a pause, not a stall
 _STALL_MAX_S = 120.0  # a player that still only reloads its playlist is a forgotten tab
@@ -96,15 +97,22 @@ class SessionHealth:
         return track is not None and now > track.empty_at
 
     def on_segment(
-        self, segment: Segment | None, now: float, *, buffer_s: float = 0.0, has_stalled: bool = False
+        self,
+        segment: Segment | None,
+        now: float,
+        *,
+        took_s: float = 0.0,
+        buffer_s: float = 0.0,
+        has_stalled: bool = False,
     ) -> None:
         """Record that a segment was sent, and whether it came late. `segment` is None if it is not live.
 
-        `buffer_s` and `has_stalled` are what the player itself reports with CMCD.
+        `took_s` is how long the request has waited at this node. `buffer_s` and `has_stalled` are what the player itself
+        reports with CMCD.
         """
         if self._failed_track is None:  # a failure before the first live segment ends with any segment
             self._failed_at = -math.inf
-        late_s = self._add(segment, now, buffer_s) if segment else 0.0
+        late_s = self._add(segment, now, took_s, buffer_s) if segment else 0.0
         if has_stalled:
             # The player does not say how long it has stalled, so assume half a segment, or 1 s.
             late_s = max(late_s, segment.duration_s / 2 if segment else 1.0)
@@ -142,7 +150,7 @@ class SessionHealth:
             self._late_until = min(max(self._late_until, now) + new_s, now + _PAUSE_S)
             self._stalled_until = now
 
-    def _add(self, segment: Segment, now: float, buffer_s: float) -> float:
+    def _add(self, segment: Segment, now: float, took_s: float, buffer_s: float) -> float:
         """Add a segment to the buffer of its track. Return by how many seconds it was late; at most 0 if it was not."""
         track = self._tracks.get(segment.buffer)
         duration_s = segment.duration_s
@@ -156,8 +164,9 @@ class SessionHealth:
         # Skipped segments have come from other nodes, and have filled the buffer too.
         late_s = now - track.empty_at - (advance - 1) * duration_s if track else 0.0
         if track is None or not 0 < advance <= _SKIPPED_MAX or late_s > _PAUSE_S:  # a start, seek or pause
+            has_no_picture = not buffer_s and _is_empty(track if segment.is_variant else self._latest, now)
             self._begin(segment.buffer, _Track(segment.number, now + usual_s))
-            return 0.0
+            return took_s - _START_SEGMENTS * duration_s if has_no_picture else 0.0
         # A player that reports a good buffer is believed.
         if buffer_s >= (BUFFER_SEGMENTS - 1) * duration_s:
             late_s = min(late_s, -buffer_s + duration_s)  # the download has taken some of it

@@ -5,7 +5,6 @@ import math
 import os
 import time
 from dataclasses import replace
-from statistics import fmean
 from typing import NamedTuple
 
 import pytest
@@ -81,33 +80,41 @@ def is_near(shown, lowest, highest):
     return lowest - max(0.01, lowest / 3) <= shown <= highest + max(0.01, highest / 3)
 
 
-def shown_share(viewers):
-    """Those in trouble, and those who are missing since their zone has stopped answering."""
+def shown_viewers(viewers):
+    """Those in trouble or missing since their zone has stopped answering, and all."""
+    trouble = viewers["trouble"]
     missing = viewers["unknown"]["missing"] if viewers["unknown"] else 0
-    return viewers["trouble"]["share"] + missing / max(1, missing + viewers["watching"])
+    known = trouble["viewers"] / trouble["share"] if trouble["share"] else viewers["watching"]
+    return trouble["viewers"] + missing, known + missing
 
 
-def means(shares):
-    return [fmean(shares[max(0, end - WINDOW_S) : end]) for end in range(1, len(shares) + 1)]
+def shares(seconds):
+    """For each second, the share in the window that ends with it. Each has a part of the viewers, and all."""
+    windows = (seconds[max(0, end - WINDOW_S) : end] for end in range(1, len(seconds) + 1))
+    return [sum(part for part, _ in window) / max(1, sum(whole for _, whole in window)) for window in windows]
 
 
 @pytest.mark.parametrize("name", FAULTS)
 def test_the_share_in_trouble_is_that_of_the_players(tmp_path, name):
     trouble = FAULTS[name]
     players, series, live, report = observe(trouble, tmp_path / name)
-    # Viewers who wait for their first picture at a peak were refused, which is a figure of its own.
-    stalled_share = players.interrupted_share if trouble.is_peak else players.stalled_share
-    # Only in a lost zone do others wait for longer than usual.
-    lost_at_s = PARAMETERS.trouble_at_s if trouble.killed == TROUBLED.servers else math.inf
+    # A player that waits for its first picture has not stalled. In a lost zone it counts, because it never gets one.
+    is_zone_lost = trouble.killed == TROUBLED.servers
+    stalled_share = players.stalled_share if is_zone_lost else players.interrupted_share
+    lost_at_s = PARAMETERS.trouble_at_s if is_zone_lost else math.inf
     waiting = [count * (second > lost_at_s) for second, count in enumerate(series["starting"])]
     rows = zip(series["stalled"], series["viewers"], waiting, strict=True)
-    true = means([(stalled + waits) / max(1, viewers + waits) for stalled, viewers, waits in rows])
-    shown = means(list(map(shown_share, live)))
-    print(f"\n{name}: players {stalled_share:.1%}, report {report['trouble']['share']:.1%}")
-    for label, shares in (("players", true), ("live", shown)):
-        print(f"{label:>8}:", *(f"{100 * share:3.0f}" for share in shares[::5]))
+    true = shares([(stalled + waits, viewers + waits) for stalled, viewers, waits in rows])
+    shown = shares(list(map(shown_viewers, live)))
+    reported = report["trouble"]["share"]
+    print(
+        f"\n{name}: players {stalled_share:.1%} ({players.stalled_share:.1%} with starts), report {reported:.1%}"
+    )
+    for label, curve in (("players", true), ("live", shown)):
+        print(f"{label:>8}:", *(f"{100 * share:3.0f}" for share in curve[::5]))
 
-    assert is_near(report["trouble"]["share"], stalled_share, stalled_share)
+    # Nodes also count some slow starts. At a peak, those who do not start were refused, which is a figure of its own.
+    assert is_near(reported, stalled_share, stalled_share if trouble.is_peak else players.stalled_share)
     for second, share in enumerate(shown):
         lately = true[max(0, second - FOLLOWS_S) : second + WINDOW_S // 2]
         assert is_near(share, min(lately), max(lately)), f"second {second}"

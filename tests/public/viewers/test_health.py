@@ -64,7 +64,7 @@ class Process:
     def learn(self, playlist, text):
         self.live.learn(playlist, parse_playlist(text.encode()))
 
-    def request(self, path, now, *, viewer="a", status=200, cmcd="", address="", size_bytes=0):
+    def request(self, path, now, *, viewer="a", status=200, cmcd="", address="", size_bytes=0, took_s=0):
         done = Finished(
             "GET",
             path,
@@ -81,6 +81,8 @@ class Process:
             "",
             size_bytes,
             cmcd,
+            began_s=now - took_s,
+            ended_s=now,
         )
         if done.is_served:
             self.viewers.record(viewer, now, address)
@@ -190,6 +192,13 @@ def test_a_player_that_has_waited_a_minute_for_a_segment_is_still_late(second_at
     for number in range(3, 8):
         process.request(f"/live/v/{number}.ts", 64 + 2 * number)
     assert not any(state.is_trouble for state in process.states(78))
+
+
+@pytest.mark.parametrize(("took_s", "state"), [(2.5, State.WELL), (9, State.LATE)])
+def test_a_long_wait_for_the_first_segment_is_a_stall(took_s, state):
+    process = Process()
+    process.request("/live/v/1.ts", 10, took_s=took_s)
+    assert process.states(15) == {state: 1}
 
 
 def test_a_viewer_who_leaves_after_a_stall_is_not_in_trouble():
