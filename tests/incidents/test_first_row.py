@@ -147,11 +147,12 @@ async def test_each_tile_agrees_with_edge_top_while_a_zone_is_cut_off(
     if has_fallback:  # they load the page again
         await match.arrive(VIEWERS // 3, zones=ZONES[1:])
     scrapes = await match.record(INCIDENT_S)
+    monsoon = await match.cluster.get("mumbai", "/v1/monsoon")
     await match.end()
     async with replayed(http, scrapes, tmp_path) as replay:
         for scrape in scrapes[1:]:
             view = scrape.views["mumbai"]
-            head, viewers = top_data.build_snapshot(view, view["monsoon"], None).head, view["viewers"]
+            head, viewers = top_data.build_snapshot(view, monsoon, None).head, view["viewers"]
             expected = {
                 "Viewers": [head.streams],
                 "Load": [pytest.approx(head.ratio)],

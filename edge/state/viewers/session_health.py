@@ -107,8 +107,8 @@ class SessionHealth:
     ) -> None:
         """Record that a segment was sent, and whether it came late. `segment` is None if it is not live.
 
-        `took_s` is how long the request has waited at this node. `buffer_s` and `has_stalled` are what the player itself
-        reports with CMCD.
+        `took_s` is how long the request has waited at this node. `buffer_s` and `has_stalled` are what the player
+        itself reports with CMCD.
         """
         if self._failed_track is None:  # a failure before the first live segment ends with any segment
             self._failed_at = -math.inf
