@@ -133,9 +133,12 @@ class VanishedViewers:
             self.have_given_up = is_failing or refused >= FAILING_SHARE * before
 
     def _begin(self, name: str, before: _Moment, now: float) -> None:
-        oldest = self._history[0]
-        growth_per_s = max(0, before.total - oldest.total) / max(1.0, before.at - oldest.at)
-        self._losses[name] = _Loss(before, growth_per_s, now, now)
+        # The audience must have grown for a while, and still have done so just before.
+        lately = next(moment for moment in self._history if moment.at >= before.at - _DROP_S)
+        rates = (
+            (before.total - then.total) / max(1.0, before.at - then.at) for then in (self._history[0], lately)
+        )
+        self._losses[name] = _Loss(before, max(0.0, min(rates)), now, now)
 
 
 def _missing(losses: dict[str, _Loss], now: _Moment) -> dict[str, int]:

@@ -63,6 +63,11 @@ def test_a_growing_audience_does_not_hide_a_loss():
     assert found[-1] == {"c": 100}
 
 
+def test_growth_that_has_ended_does_not_hide_that_viewers_are_back():
+    found = vanished((20, 150, 150, GONE), before=((10, 0, 0, 0), (15, 100, 100, 100)))
+    assert not any(found)
+
+
 def test_vanished_viewers_are_forgotten():
     found = vanished((VANISHED_FOR_S + 10, 100, 100, GONE))
     assert (found[int(VANISHED_FOR_S) - 1], found[-1]) == ({"c": 100}, {})
