@@ -1,11 +1,10 @@
 """The words and tables of a report, which the terminal and the page share. Times are local."""
 
-import time
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from edge.report.schema import Audience, Entry, Reason, Report
-from edge.report.wording import counted, duration, listed, number, percent, size
+from edge.report.wording import counted, duration, listed, local, number, percent, size
 
 NOTHING_HAPPENED = "No faults were recorded."
 _UNKNOWN = "-"
@@ -59,11 +58,6 @@ def extent(report: Report) -> str:
     )
 
 
-def local(at_s: float, pattern: str) -> str:
-    """A time in a pattern of `strftime`."""
-    return time.strftime(pattern, time.localtime(at_s))
-
-
 def clock(report: Report, at_s: float) -> str:
     """The time of day, with the date if the report has several."""
     days = {local(day_s, "%F") for day_s in (report.start, report.end, at_s)}
@@ -88,7 +82,10 @@ def findings(report: Report) -> list[Finding]:
     def at(before: str, at_s: float | None) -> str:
         return "" if at_s is None else f"{before}at {clock(report, at_s)}"
 
-    mean = f"{number(60 * total.viewer_minutes / max(1, report.end - report.start))} viewers on average"
+    recorded_s = (
+        report.end - report.start - sum(gap.end - gap.start for gap in report.missing if not gap.node)
+    )
+    mean = f"{number(60 * total.viewer_minutes / max(1, recorded_s))} viewers on average"
     worst = at(f"; at most {trouble.peak_viewers:,} ", trouble.peak_at)
     of_sent = (
         f"{percent(report.origin_bytes / total.sent_bytes)} of what viewers got" if total.sent_bytes else ""

@@ -1,8 +1,7 @@
-"""Numbers and lists as people read them in reports."""
+"""Numbers, times and lists as people read them in reports."""
 
+import time
 from collections.abc import Sequence
-
-_NAMES_MAX = 4
 
 
 def number(value: float) -> str:
@@ -26,6 +25,11 @@ def duration(total_s: float) -> str:
     return " ".join(f"{value} {unit}" for value, unit in parts if value) or "0 s"
 
 
+def local(at_s: float, pattern: str) -> str:
+    """A time in a pattern of `strftime`."""
+    return time.strftime(pattern, time.localtime(at_s))
+
+
 def counted(count: float, noun: str) -> str:
     """A count with its noun, such as 1 stall or 2 stalls."""
     return f"{count:,.0f} {noun}{'' if count == 1 else 's'}"
@@ -41,8 +45,8 @@ def size(size_bytes: float) -> str:
     return f"{value:,g} PB"
 
 
-def listed(names: Sequence[str]) -> str:
+def listed(names: Sequence[str], names_max: int = 4) -> str:
     """The first of some names, such as "a, b and c" or "a, b, c, d and 7 more"."""
-    if len(names) > _NAMES_MAX + 1:
-        names = [*names[:_NAMES_MAX], f"{len(names) - _NAMES_MAX:,} more"]
+    if len(names) > names_max + 1:
+        names = [*names[:names_max], f"{len(names) - names_max:,} more"]
     return " and ".join(filter(None, (", ".join(names[:-1]), *names[-1:])))

@@ -7,10 +7,10 @@ from typing import Any, NamedTuple
 from markupsafe import Markup
 from matplotlib.figure import Figure
 
-from edge.report.html import cards, document, join_lines, table, tag
 from loadtest.load.report import outcome, sections
 from loadtest.load.report.experience import LATENCY_COLUMNS, findings, latencies, totals, warnings
 from loadtest.load.report.files import holds
+from loadtest.load.report.html import cards, document, join_lines, table, tag
 from loadtest.load.report.reported_run import ReportedRun
 from loadtest.load.report.series import DRIVE
 from loadtest.load.report.series_plots import Plot, draw

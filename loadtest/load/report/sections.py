@@ -5,9 +5,9 @@ from typing import Any
 
 from markupsafe import Markup
 
-from edge.report.html import table, tag
 from edge.report.wording import number, percent
 from loadtest.load.report.figures import figure
+from loadtest.load.report.html import table, tag
 from loadtest.load.report.reported_run import ReportedRun
 from loadtest.load.report.time_axis import format_time
 

@@ -5,9 +5,9 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from edge.model import ConfigError
-from edge.report.html import document, table, tag
 from loadtest.load.report import outcome
 from loadtest.load.report.figures import direction, figure, figures, meaning, wording
+from loadtest.load.report.html import document, table, tag
 from loadtest.load.report.page import plots
 from loadtest.load.report.reported_run import ReportedRun
 from loadtest.load.report.series import DRIVE

@@ -5,8 +5,8 @@ from typing import Any
 
 from markupsafe import Markup
 
-from edge.report.html import table, tag
 from loadtest.load.report.figures import figure
+from loadtest.load.report.html import table, tag
 
 ROUTING_FIGURES = ("load-max", "balance", "refused", "cut-off", "unserved-s", "to-dead", "level-max")
 MARKS = {

@@ -5,8 +5,8 @@ from typing import Any
 
 from markupsafe import Markup
 
-from edge.report.html import join_lines, table, tag
 from loadtest.load.report.figures import figure, figures, meaning
+from loadtest.load.report.html import join_lines, table, tag
 from loadtest.load.report.reported_run import ReportedRun
 from loadtest.simulations.report import sim_results
 

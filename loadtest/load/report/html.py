@@ -1,11 +1,11 @@
 """HTML as nested calls; all text is escaped unless it is `Markup`."""
 
 from collections.abc import Iterable, Sequence
-from pathlib import Path
+from importlib.resources import files
 
 from markupsafe import Markup
 
-_STYLE = Path(__file__).with_name("style.css")
+_STYLE = files("edge.report") / "style.css"
 
 
 def tag(element: str, /, *children: str, **attributes: str) -> Markup:
@@ -44,7 +44,7 @@ def cards(findings: Iterable[tuple[str, str, str]]) -> Markup:
 
 def document(title: str, body: Iterable[str]) -> str:
     """A whole page, which loads nothing from elsewhere and forbids the browser to do so."""
-    style = Markup(_STYLE.read_text("utf-8"))  # noqa: S704  (a file of this package)
+    style = Markup(_STYLE.read_text("utf-8"))  # noqa: S704  (a file of `edge`)
     return f"""<!doctype html>
 <html lang="en">
 <head>
