@@ -24,7 +24,7 @@ _PATH = "/v1/cdns"
 )
 @node_options
 def cdns(admin: str, output: str) -> None:
-    """List the other CDNs that viewers can be sent to. STATE is what this node thinks of them."""
+    """List the other CDNs that viewers can be sent to. States and figures are those of one node."""
     if has_subcommand():
         return
     data = request(admin, _PATH)
@@ -37,6 +37,10 @@ def cdns(admin: str, output: str) -> None:
         figures = (str(item[name]) for name in ("viewers", "sent", "refused"))
         table.add_row(item["name"], _state(item), role, str(item["max_mbps"] or "-"), *figures, item["url"])
     make_console().print(table)
+    if data["cdns"]:
+        click.echo(
+            f"The figures are those of {printable(data['self'])} alone; `edge report` adds up all nodes."
+        )
     _warn(data["cdns"])
 
 
@@ -48,6 +52,8 @@ def _warn(items: Iterable[dict[str, Any]]) -> None:
 def _state(item: dict[str, Any]) -> str:
     if item["drained"]:
         return "drained"
+    if not item["checks"]:
+        return "unchecked"
     return "up" if item["up"] else "down"
 
 

@@ -61,6 +61,14 @@ async def test_viewers_without_a_node_get_the_added_cdn(running, http, tmp_path)
     assert await listed(nodes[1], "name", "drained", "changed_at") == [("old", False, "")]
 
 
+async def test_list_claims_no_check_and_no_figures_of_other_nodes(running):
+    pune = await running.start("pune")
+    await command(pune, "add", "b", "--url=https://b.example.com")
+    _, row, remark = (await command(pune)).stdout.splitlines()
+    assert row.split()[:2] == ["b", "unchecked"]
+    assert remark.startswith("The figures are those of pune alone")
+
+
 async def test_added_cdn_is_checked(running):
     async def respond(_request):
         return web.Response(status=500)
