@@ -223,7 +223,9 @@ class Node:
             )
 
             # Origins
-            self._origins = OriginMonitor(self.cache.origins, config.origin, on_event)
+            self._origins = OriginMonitor(
+                self.cache.origins, config.origin, on_event, self.cache.counters, config.node.zone
+            )
             self.streams = StreamMonitor(self.cache, gossip, events, config.gossip.events_max, on_event)
             self._origin_registry = OriginRegistry(
                 events,
@@ -482,7 +484,9 @@ class Node:
         if self.serving.front:
             stack.push_async_callback(self.serving.front.finish, self._close_s)
         if sockets.agent:
-            agent = partial(serve_agent, sockets.agent, self.gossip.view, self._takes_no_viewers)
+            agent = partial(
+                serve_agent, sockets.agent, self.gossip.view, self._takes_no_viewers, self._on_event
+            )
             stack.callback(self._tasks.start("agent-connections", agent).cancel)
         log.info(
             "%s is running: public %s, admin %s, gossip %s",

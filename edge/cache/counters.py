@@ -37,6 +37,7 @@ class CacheCounters:
     peer_fills: int = 0  # fills that another node answered
     shield_fills: int = 0  # of those: the node is in the shield zone, and this one is not
     shield_bypasses: int = 0  # fills that the origin answered although another zone is the shield
+    cut_off_fills: int = 0  # fills that another zone answered while this node got nothing from the origins
     peer_requests: int = 0  # requests of other nodes; they are part of `requests`
     fills_overtaken: int = 0  # fills that a purge made outdated
     purges: int = 0

@@ -1,4 +1,4 @@
-"""Finds out whether nginx was configured by this version, and from the settings of this node."""
+"""Finds out whether nginx runs, and whether it was configured by this version, and from the settings of this node."""
 
 import math
 from collections.abc import Callable
@@ -18,7 +18,7 @@ _OUTDATED = (
 
 
 class RulesCheck:
-    """Compares nginx's `status` with `config`, and calls `on_event` if a difference lasts, and when it ends."""
+    """Compares nginx's `status` with `config`. Calls `on_event` for a lasting difference, an outage, and their ends."""
 
     def __init__(
         self, config: Config, status: StubStatus, files: RuleFiles, on_event: Callable[[GossipEvent], None]
@@ -34,6 +34,8 @@ class RulesCheck:
         )
         self._warn_at = math.inf
         self._has_warned = False
+        self._requests: int | None = None  # nginx's count at its last answer; None before the first
+        self._is_down = False
 
     @property
     def problem(self) -> str:
@@ -53,6 +55,7 @@ class RulesCheck:
 
     def update(self, now: float) -> None:
         """Report a change; `now` is monotonic, in seconds."""
+        self._check_outage(now)
         if problem := self.problem:
             self._warn_at = min(self._warn_at, now + WARN_AFTER_S)
             if now >= self._warn_at and not self._has_warned:
@@ -65,3 +68,20 @@ class RulesCheck:
                 )
             self._warn_at = math.inf
             self._has_warned = False
+
+    def _check_outage(self, now: float) -> None:
+        """A restart between two questions shows only in a lower count of requests."""
+        status = self._status
+        if (
+            self._requests is not None
+            and not self._is_down
+            and (not status.is_up or status.requests < self._requests)
+        ):
+            self._is_down = True
+            text = f"nginx of {self._name} has stopped answering; the node takes no viewers meanwhile"
+            self._on_event(UrgentEvent("nginx-status", self._name, text, now))
+        if status.is_up:
+            if self._is_down:
+                self._on_event(GossipEvent("nginx-status", self._name, f"nginx of {self._name} is back", now))
+            self._is_down = False
+            self._requests = status.requests

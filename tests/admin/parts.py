@@ -12,6 +12,7 @@ from edge.admin.play import PlayRelay
 from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
 from edge.admin.signing_keys import SigningKeysApi
+from edge.cache.counters import CacheCounters
 from edge.cache.settings import CacheSettings
 from edge.config import (
     AdminConfig,
@@ -153,7 +154,7 @@ async def _empty_report(*_):
 def admin_sources(bench, events, **parts):
     """For an `AdminApi`; `parts` replace the defaults."""
     origins = _cache().origins
-    monitor = OriginMonitor(origins, OriginConfig(), lambda _: None)
+    monitor = OriginMonitor(origins, OriginConfig(), lambda _: None, CacheCounters(), "")
     streams = StreamMonitor(_cache(), bench.node, events, 1024, lambda _: None)
     defaults = {
         "view": dict,

@@ -52,7 +52,7 @@ async def admin(stack, sock):
 
 
 async def agent(stack, sock):
-    stack.callback(asyncio.create_task(serve_agent(sock, None, lambda: "draining")).cancel)
+    stack.callback(asyncio.create_task(serve_agent(sock, None, lambda: "draining", print)).cancel)
 
 
 async def streams(stack, sock):

@@ -335,6 +335,8 @@ class Sources:
         self._judge_shield(attempt, worse)
         names = {other.source.node for other in worse}
         health.on_answer(attempt.source.node, now - attempt.started_at, names, now)
+        if has_object and self.cluster and self._is_cut_off(health) and attempt.source.node:
+            self.counters.cut_off_fills += self.cluster.is_remote(attempt.source.node)
         if names and (failing := names & health.failing(now)):  # nobody waits for these any longer
             for other in [
                 other for fill in self._attempts.values() for other in fill if other not in attempts

@@ -51,6 +51,17 @@ class Target(Struct, frozen=True, array_like=True):
         return f"CDN {self.cdn}" if self.cdn else self.source
 
 
+def name_viewers(place: ZoneIsp) -> str:
+    """The viewers of a place, in words."""
+    zone, isp = place
+    return f"viewers of {isp} in {zone}" if isp else f"viewers in {zone}"
+
+
+def describe_fault(place: ZoneIsp, bad_zone: str, poor_percent: int) -> str:
+    """A bad path, in words."""
+    return f"{poor_percent}% of the {name_viewers(place)} stalled or slowed down at {bad_zone}"
+
+
 class Reroute(Struct, frozen=True, array_like=True):
     """The state of one place. Times are Unix seconds."""
 
@@ -123,11 +134,9 @@ class Reroute(Struct, frozen=True, array_like=True):
 
     def describe(self) -> str:
         """One sentence for operators, with the place, the cause, the targets and their results."""
-        zone, isp = self.place
-        who = f"viewers of {isp} in {zone}" if isp else f"viewers in {zone}"
         if self.phase is Phase.ENDED:
-            return f"{who} are no longer rerouted from {self.bad_zone}"
-        parts = [f"{self.poor_percent}% of the {who} stalled or slowed down at {self.bad_zone}"]
+            return f"{name_viewers(self.place)} are no longer rerouted from {self.bad_zone}"
+        parts = [describe_fault(self.place, self.bad_zone, self.poor_percent)]
         parts += filter(None, map(self._describe_target, self.targets))
         if self.phase is Phase.STAYING:
             has_helped = any(target.has_helped for target in self.targets)

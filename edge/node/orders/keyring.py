@@ -45,7 +45,7 @@ class KeyringManager:
     node: GossipNode  # the gossip core, which uses the keys
     config: Config  # names the keys file; without one the keys cannot be changed
     events: DurableEvents  # delivers key commands
-    on_event: Callable[[GossipEvent], None]  # called for each failure
+    on_event: Callable[[GossipEvent], None]  # called for each failure, and for a new primary key
 
     def __post_init__(self) -> None:
         self.cluster = self.config.node.cluster
@@ -91,11 +91,16 @@ class KeyringManager:
 
     async def run(self) -> None:
         """Keep keys and file up to date until cancelled."""
+        primary = self.node.keys.ring.keys[0]
         while True:
             await asyncio.sleep(CHECK_EVERY_S)
             self._watcher.reload_changed()
             if self._encrypted or self._retry:
                 self._execute_commands()
+            if primary != self.node.keys.ring.keys[0]:
+                primary = self.node.keys.ring.keys[0]
+                text = f"the cluster's key is now {key_id(primary):02x}"
+                self.on_event(GossipEvent("cluster-key", self.node.member.name, text, time.monotonic()))
             await asyncio.to_thread(self._save)
 
     def _read_file(self) -> None:

@@ -14,6 +14,7 @@ from typing import Any
 import aiohttp
 from yarl import URL
 
+from edge.cache.counters import CacheCounters
 from edge.cache.upstream.bucket import ERROR_MAX_BYTES, object_name
 from edge.cache.upstream.fetch import MISSING, UpstreamError
 from edge.cache.upstream.origin import Origin, Origins
@@ -24,6 +25,7 @@ from edge.http_client import create_client
 from edge.model import GossipEvent, UrgentEvent
 
 REPORT_EVERY_S = 0.5
+_CUT_OFF_S = 15  # after the last fill that shows it; longer than a segment
 _JITTER = 0.1
 _HEALTHY = range(200, 400)
 
@@ -35,6 +37,8 @@ class OriginMonitor:
     upstreams: Origins  # have the origins with their states
     config: OriginConfig  # of the health checks
     on_event: Callable[[GossipEvent], None]  # called when an origin goes up or down
+    counters: CacheCounters
+    zone: str
 
     def __post_init__(self) -> None:
         self._down: set[OriginState] = set()
@@ -43,6 +47,7 @@ class OriginMonitor:
         """Check and report until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._report())
+            group.create_task(self._report_cut_off())
             group.create_task(self._check_all() if self.config.check_path else self._probe_untried())
 
     def status(self) -> list[dict[str, Any]]:
@@ -71,6 +76,21 @@ class OriginMonitor:
                         UrgentEvent("origin", name, f"origin {name} is down: {_reason(state)}", now)
                     )
             await asyncio.sleep(REPORT_EVERY_S)
+
+    async def _report_cut_off(self) -> None:
+        """Fills that other zones answer first never fail, so no origin counts as down although none can be reached."""
+        who = f"nodes in zone {self.zone}"
+        counted = 0
+        while True:
+            await asyncio.sleep(REPORT_EVERY_S)
+            if self.counters.cut_off_fills > counted:
+                text = f"{who} get nothing from the origins; they fetch through other zones"
+                self.on_event(UrgentEvent("cut-off", self.zone, text, time.monotonic()))
+                while self.counters.cut_off_fills > counted:
+                    counted = self.counters.cut_off_fills
+                    await asyncio.sleep(_CUT_OFF_S)
+                text = f"{who} no longer need other zones, last used {_CUT_OFF_S} s ago"
+                self.on_event(GossipEvent("cut-off", self.zone, text, time.monotonic()))
 
     async def _probe_untried(self) -> None:
         """Probe paused origins that get no fills. Without health checks, they would count as down for ever."""

@@ -7,15 +7,15 @@ It does so in steps. The nodes of that bad zone decide each step, and publish it
 import asyncio
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from edge.config import Config
 from edge.decide.orders.table import REROUTES
 from edge.decide.routing.reroute_planner import ReroutePlanner, turn_s
-from edge.decide.routing.reroutes import REROUTE_TTL_S, Phase, Reroute
-from edge.decide.viewers.path_quality import NetworkPath, PathStats, cluster_paths
+from edge.decide.routing.reroutes import REROUTE_TTL_S, Phase, Reroute, describe_fault, name_viewers
+from edge.decide.viewers.path_quality import NetworkPath, PathStats, bad_paths, cluster_paths
 from edge.gossip import GossipNode
 from edge.model import Durable, GossipEvent, UrgentEvent
 from edge.node.build import Serving
@@ -23,6 +23,7 @@ from edge.node.orders.events import DurableEvents
 from edge.state.places import ZoneIsp
 
 PLAN_EVERY_S = 1.0
+_REPORT_AFTER = 4  # plans in a row with a bad path, or a good one; single reports of nodes may mislead
 
 
 @dataclass(eq=False, repr=False)
@@ -33,7 +34,9 @@ class Rerouter:
     gossip: GossipNode  # has the reports of all nodes
     serving: Serving  # follows the reroutes
     events: DurableEvents  # distributes them
-    on_event: Callable[[GossipEvent], None]  # called for each step
+    on_event: Callable[
+        [GossipEvent], None
+    ]  # called for each step, and when a path to this zone gets bad or good
 
     def __post_init__(self) -> None:
         self._zone = self.config.node.zone
@@ -41,6 +44,8 @@ class Rerouter:
         self._planner = ReroutePlanner(self._zone, self.config.steering.shards, self.config.full_load)
         self._reroutes = self.serving.reroutes  # by place; the same dict that requests read
         self._expiries = dict[ZoneIsp, float]()  # place → when the event of its reroute expires; Unix seconds
+        self._bad_places: set[ZoneIsp] = set()  # as reported
+        self._changing = Counter[ZoneIsp]()  # plans in a row in which a place was not as reported
         self.steps = Counter[Phase]()  # that this node has published
         self.not_announced = 0  # steps and renewals for which no event could be created
         self.events.subscribe(REROUTES, self._apply)
@@ -58,10 +63,11 @@ class Rerouter:
             del self._expiries[place]
             if (expired := self._reroutes.pop(place)).phase is not Phase.ENDED:
                 self._on_change(expired.ended())
-        if not self._is_enabled:
-            return
         view = self.gossip.view()
         paths = cluster_paths(view, time.monotonic())
+        self._report_paths(paths)
+        if not self._is_enabled:
+            return
         for step in self._planner.plan(view, paths, self._reroutes, self.serving.steering.cdns(), wall_s):
             if self._publish(step):
                 self.steps[step.phase] += 1
@@ -83,6 +89,21 @@ class Rerouter:
         """The quality of all paths, for the admin port."""
         paths = cluster_paths(self.gossip.view(), time.monotonic())
         return [_path_json(path, paths[path]) for path in sorted(paths)]
+
+    def _report_paths(self, paths: Mapping[NetworkPath, PathStats]) -> None:
+        """Tell operators of a provider's fault, whether or not a reroute follows."""
+        bad = {path.place: paths[path] for path in bad_paths(paths) if path.source == self._zone}
+        changed = sorted(bad.keys() ^ self._bad_places)
+        self._changing = Counter({place: self._changing[place] + 1 for place in changed})
+        for place in changed:
+            if self._changing[place] == _REPORT_AFTER:
+                del self._changing[place]
+                self._bad_places ^= {place}
+                text = f"{name_viewers(place)} play well again at {self._zone}"
+                if place in bad:
+                    text = describe_fault(place, self._zone, round(100 * bad[place].poor_share))
+                kind = UrgentEvent if place in bad else GossipEvent
+                self.on_event(kind("path", self._zone, text, time.monotonic()))
 
     def _publish(self, reroute: Reroute) -> bool:
         is_published = self.events.try_to_create(REROUTES, reroute)
