@@ -79,6 +79,7 @@ from edge.public.port.connections import ViewerConnections, idle_timeout_s
 from edge.public.routing.agent import serve_agent
 from edge.public.routing.zones import CurrentZones
 from edge.report.collector import ReportCollector
+from edge.report.copies import Copier
 from edge.report.recorder import Recorder
 from edge.state.viewers.usage import Usage
 
@@ -295,7 +296,8 @@ class Node:
             )
 
             # What operators see
-            self.recorder = Recorder(config, gossip, serving, events, self.schedule)
+            self.recorder = Recorder(config, gossip, serving, events, self.schedule, monsoon=self.monsoon)
+            self._copier = Copier(gossip, serving.queries, self.recorder)
             self.reports = ReportCollector(
                 config.node.cluster, gossip, serving.queries, self.recorder, self.schedule
             )
@@ -427,6 +429,7 @@ class Node:
             "clock": partial(self._clock.run, self.gossip, self._transport.pump),
             "state-file": self.store.run,
             "records": self.recorder.run,
+            "record-copies": partial(self._copier.run, lambda: self._server.draining),
             "event-handlers": self._event_handlers.run,
             "load": self._publisher.run,
             "strain": self._publisher.measure,
@@ -560,6 +563,7 @@ class Node:
         self.serving.on_event()
         await asyncio.sleep(self.config.node.drain_s)
         self.recorder.on_leave(self.member.name)
+        await self._copier.hand_over()
         self.gossip.leave(time.monotonic())
         self._transport.pump()
         await asyncio.sleep(LINGER_S)

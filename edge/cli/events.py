@@ -17,9 +17,9 @@ from edge.cli.examples import examples
 from edge.cli.follow import STREAM_TIMEOUT, EventFollower
 from edge.cli.output import clock, make_console, plain_table, print_json
 from edge.cli.service import run_service, until_stopped
-from edge.decide.orders.table import MOVES, REROUTES, RESTARTS
 from edge.model import ConfigError, shorten_names
 from edge.net.text import printable
+from edge.report.orders import describe_order
 
 WAIT_S = 2.0  # for all members to apply an event
 ORDER_WAIT_S = 5.0  # the same, in commands without --wait
@@ -144,25 +144,7 @@ def _print_notice(text: str) -> None:
 
 
 def _event_text(event: dict[str, Any]) -> str:
-    return f"{event['key']} {_body_text(event)}" if event["body"] else str(event["key"])
-
-
-def _body_text(event: dict[str, Any]) -> str:
-    """The body of a durable event; in words if it is a reroute, or the move or restart of a stream."""
-    key: str = event["key"]
-    body: str = event["body"]
-    if event["kind"] != "override":
-        return body
-    if order := MOVES.parse(key, body):
-        move = order.move
-        if not move.to:
-            return "returned to its usual origin"
-        text = f"{move.reason} at {move.left} since {clock(move.since)}; moved to {move.to}"
-        return text if move.aligned else f"{text}, which is not aligned"
-    if RESTARTS.parse(key, body):
-        return f"this {body} is revalidated, because an encoder may have restarted"
-    reroute = REROUTES.parse(key, body)
-    return reroute.describe() if reroute else body
+    return describe_order(event["kind"], event["key"], event["body"], event["time"])
 
 
 def _event_with_progress(event: dict[str, Any]) -> str:
@@ -170,11 +152,11 @@ def _event_with_progress(event: dict[str, Any]) -> str:
 
 
 def _durable_table(data: list[dict[str, Any]]) -> Table:
-    table = plain_table(("TIME", "KIND"), texts=("KEY", "BODY", "BY", "REACHED"))
+    table = plain_table(("TIME", "KIND"), texts=("WHAT", "BY", "REACHED"))
     for item in data:
         reached = f"{len(item['reached'])} of {item['members']}"
         when = clock(item["time"])
-        table.add_row(when, item["kind"], item["key"], _body_text(item), item["origin"], reached)
+        table.add_row(when, item["kind"], _event_text(item), item["origin"], reached)
     return table
 
 

@@ -183,7 +183,7 @@ def revocation_metrics(table: Revocations, traffic: Traffic, queries: MemberQuer
     )
     yield counter(
         "edge_member_query_failures",
-        "Requests for revocations, the use of tokens or samples of viewers that another node did not answer.",
+        "Requests for revocations, the use of tokens, samples of viewers or records that another node did not answer.",
         queries.failures,
     )
 

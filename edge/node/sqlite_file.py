@@ -13,6 +13,7 @@ _DAMAGED = (
     sqlite3.SQLITE_NOTADB,
     sqlite3.SQLITE_ERROR,
 )
+_FORMATS = range(10_000)  # no version will write another number
 
 
 class DamagedStateError(Exception):
@@ -63,7 +64,9 @@ class SqliteFile:
         db = self._db = sqlite3.connect(self.path, timeout=0, isolation_level=None, check_same_thread=False)
         # In this mode SQLite needs no shared memory, which network disks lack.
         db.execute("PRAGMA locking_mode = EXCLUSIVE")
-        if (found := format_of(db)) > self._format:
+        if (found := format_of(db)) not in _FORMATS:
+            raise DamagedStateError("its header is malformed")
+        if found > self._format:
             raise UnusableStateError(f"it has format {found}, which needs a newer version")
         db.execute("PRAGMA journal_mode = WAL")
         db.execute("PRAGMA synchronous = FULL")

@@ -4,20 +4,24 @@ import hashlib
 import heapq
 from collections import defaultdict
 from collections.abc import Collection, Mapping
+from typing import NamedTuple
 
 from msgspec import Struct
 
-from edge.report.orders import ORDER, PURGE
 from edge.report.records import (
     ALIVE,
+    ORDER,
+    PURGE,
     SENT,
     STRANDED,
     TOTAL,
     TROUBLE,
     VIEWERS,
+    WORST,
     Event,
+    Key,
+    Label,
     NameOf,
-    Notes,
     Scheduled,
     Series,
     Sighting,
@@ -44,6 +48,14 @@ _EARLIER_BLOCKS = 144  # a day; more would delay the start
 Curves = list[tuple[int, bytes]]  # blocks, each with encoded `Sums`
 
 
+class Wanted(NamedTuple):
+    """What a question is about."""
+
+    span: Span
+    stream_ids: Collection[str] = ()  # whose curves are needed
+    copies: Collection[Key] = ()  # none: the node's own records
+
+
 class Overview(Struct):
     """All that a node knows of a span, except for curves."""
 
@@ -54,6 +66,9 @@ class Overview(Struct):
     problem: str  # why its records are only in memory
     lacks_streams: bool = False
     lacks_events: bool = False
+    was_damaged: bool = False
+    counted: list[int] | None = None  # idents of the records in it; None: all that the node has ever had
+    copies: list[Label] = []  # that the node has of this span, and has not counted
 
 
 def stream_id(name: str) -> str:
@@ -77,18 +92,22 @@ def keep_most_watched(totals: dict[str, dict[str, float]], count: int) -> None:
         totals[group] = {name: totals[group].get(name, 0.0) for name in kept}
 
 
-def read_overview(store: RecordStore, span: Span) -> Overview:
-    """Damaged records are left out, so their time shows as missing."""
+def read_overview(store: RecordStore, wanted: Wanted) -> Overview:
+    """Damaged records are left out, so a copy counts in their place, or their time shows as missing."""
+    span, _, copies = wanted
     recorded = Sightings(_SIGHTINGS_MAX)
     sightings = Sightings(_SIGHTINGS_MAX)
     event_filter = EventFilter()
-    found = Overview(defaultdict(dict), recorded.all, sightings.all, [], store.problem)
-    for row in store.rows(span.with_margin.blocks):
-        notes = decode(row.notes, Notes)
-        sums = decode(row.sums, Sums)
-        if notes is None or sums is None:
-            store.errors += 1
+    counted: list[int] = []
+    found = Overview(defaultdict(dict), recorded.all, sightings.all, [], store.problem, counted=counted)
+    for row, notes in store.find(copies) if copies else store.records(span.with_margin.blocks):
+        if row.is_copy and not copies:
+            found.copies.append(Label(row.key, notes.serial, notes.node, notes.zone))
             continue
+        if (sums := decode(row.sums, Sums)) is None:
+            store.on_damage()
+            continue
+        counted.append(row.ident)
         for sighting in notes.sightings:
             is_own = sighting.node == notes.node and sighting.state == ALIVE
             found.lacks_events |= not (recorded if is_own else sightings).add(sighting)
@@ -102,21 +121,25 @@ def read_overview(store: RecordStore, span: Span) -> Overview:
             _add_totals(found.totals, sums, span.part_of(row.block), store.name_of)
     found.lacks_streams |= len(found.totals[VIEWERS]) > STREAMS_MAX
     keep_most_watched(found.totals, STREAMS_MAX)
+    found.was_damaged = store.was_damaged
     return found
 
 
-def read_curves(store: RecordStore, span: Span, stream_ids: Collection[str]) -> Curves | None:
+def read_curves(store: RecordStore, wanted: Wanted) -> Curves | None:
     """The steps of the totals, of trouble, and of the viewers of some streams. None if they are too large."""
+    span, stream_ids, copies = wanted
     curves: Curves = []
     size_bytes = 0
-    for row in store.rows(span.blocks):
+    for row, _ in store.find(copies) if copies else store.records(span.blocks):
+        if row.is_copy and not copies:
+            continue
         sums = decode(row.sums, Sums) or {}
         streams: dict[str, Series] = {}
         for name, packed in sums.get(VIEWERS, {}).items():
             if (ident := stream_id(store.name_of(name))) in stream_ids:
                 merge_series(streams, ident, unpack(packed))
-        wanted = {group: sums.get(group, {}) for group in (TOTAL, TROUBLE, STRANDED)}
-        data = encode(wanted | {VIEWERS: {ident: pack(series) for ident, series in streams.items()}})
+        groups = {group: sums.get(group, {}) for group in (TOTAL, TROUBLE, STRANDED)}
+        data = encode(groups | {VIEWERS: {ident: pack(series) for ident, series in streams.items()}})
         curves.append((row.block, data))
         size_bytes += len(data)
         if size_bytes > CURVES_MAX_BYTES:
@@ -127,9 +150,9 @@ def read_curves(store: RecordStore, span: Span, stream_ids: Collection[str]) -> 
 def read_scheduled(store: RecordStore) -> dict[str, Scheduled]:
     """The scheduled events that have run; of each name the latest."""
     found = BoundedDict[str, Scheduled](_SCHEDULED_MAX)
-    for row in store.rows(store.blocks()):
-        if notes := decode(row.notes, Notes):
-            for name, event in notes.scheduled.items():
+    for _, notes in store.records(store.blocks()):
+        for name, event in notes.scheduled.items():
+            if name not in found or event.seen_s >= found[name].seen_s:
                 found.put(name, event)
     return dict(found)
 
@@ -137,9 +160,9 @@ def read_scheduled(store: RecordStore) -> dict[str, Scheduled]:
 def read_latest_events(store: RecordStore, count: int) -> list[Event]:
     """The latest events that the node has observed, the oldest first."""
     events: list[Event] = []
-    for row in store.rows(store.blocks()[-_EARLIER_BLOCKS:]):
-        if notes := decode(row.notes, Notes):
-            events += [event for event in notes.events if event.kind not in (ORDER, PURGE)]
+    for row, notes in store.records(store.blocks()[-_EARLIER_BLOCKS:]):
+        if not row.is_copy:
+            events += [event for event in notes.events if event.kind not in (ORDER, PURGE, WORST)]
             del events[:-count]
     return events
 

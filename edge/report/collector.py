@@ -11,15 +11,17 @@ from typing import Any, NamedTuple
 
 from edge.cache.disk.workers import BusyError
 from edge.gossip import GossipNode
-from edge.model import ConfigError, Member
+from edge.model import ConfigError
 from edge.node.member_queries import MemberQueries
 from edge.node.orders.schedule import Schedule
-from edge.report.answers import Curves, Overview, read_curves, read_overview, read_scheduled
-from edge.report.draft import Draft
+from edge.report.answers import Curves, Overview, Wanted, read_curves, read_overview, read_scheduled
+from edge.report.copies import from_argument, to_argument
+from edge.report.draft import Draft, Source
 from edge.report.file import KEPT_DAYS
 from edge.report.recorder import Recorder
-from edge.report.records import STEP_S, Scheduled, Span
+from edge.report.records import STEP_S, Key, Scheduled, Span
 from edge.report.schema import SPAN_MAX_DAYS, Report
+from edge.report.store import RecordStore
 from edge.report.wording import listed
 from edge.state.view import NodeView
 
@@ -29,7 +31,8 @@ _ROUND_S = 30.0  # after this time, no more members get a question
 _TURN_TIMEOUT_S = 10.0
 _AT_ONCE = 8  # members, whose answers are in memory together
 _SPAN_MAX_S = SPAN_MAX_DAYS * 86_400 + 60  # the clock of a client may differ
-_ARGUMENT = re.compile(r"([0-9]{1,12})-([0-9]{1,12})((?:-[0-9a-f]+)*)")  # start, end and ids of streams
+# Start, end and ids of streams; and the keys of copies, if the question is about these.
+_ARGUMENT = re.compile(r"([0-9]{1,12})-([0-9]{1,12})((?:-[0-9a-f]+)*)(?:~(.+))?")
 
 
 class _Question(NamedTuple):
@@ -55,8 +58,8 @@ class ReportCollector:
         self._schedule = schedule
         self._turn = asyncio.Lock()
         queries.handlers[_SCHEDULED.name] = lambda _: recorder.read(read_scheduled)
-        queries.handlers[_OVERVIEW.name] = self._answer_overview
-        queries.handlers[_CURVES.name] = self._answer_curves
+        queries.handlers[_OVERVIEW.name] = partial(self._answer, read_overview)
+        queries.handlers[_CURVES.name] = partial(self._answer, read_curves)
 
     async def report(self, event: str, since: float | None, until: float | None) -> Report:
         """The report of a scheduled event, or else of the last hour. `since` and `until` replace its start and end.
@@ -82,20 +85,19 @@ class ReportCollector:
     async def _collect(self, event: str, since: float | None, until: float | None) -> Report:
         now_s = self._gossip.wall_s(time.monotonic())
         span = _span_of(since, until, now_s)
-        nodes = self._nodes()
-        draft = Draft(span, now_s, [node.member for node in nodes], self._recorder.store.name_of)
+        members = self._members()
+        draft = Draft(span, now_s, [source.node for source in members], self._recorder.store.name_of)
         argument = f"{span.start_s}-{span.end_s}"
-        await self._ask(nodes, _OVERVIEW, argument, draft.add_overview)
+        await self._ask(members, _OVERVIEW, argument, draft.add_overview)
+        await self._ask(await asyncio.to_thread(draft.needed_copies), _OVERVIEW, argument, draft.add_overview)
         argument = "-".join([argument, *await asyncio.to_thread(draft.figures.choose_streams)])
-        await self._ask(
-            [node for node in nodes if node.name in draft.answered], _CURVES, argument, draft.add_curves
-        )
+        await self._ask(draft.answered, _CURVES, argument, draft.add_curves)
         return await asyncio.to_thread(draft.finish, self._cluster, event)
 
     async def _find(self, name: str) -> Scheduled:
         """The latest event of a name that has begun, as this node and the oldest members have recorded it."""
         answers: list[dict[str, Scheduled]] = []
-        await self._ask(self._nodes()[:_AT_ONCE], _SCHEDULED, "", lambda _, answer: answers.append(answer))
+        await self._ask(self._members()[:_AT_ONCE], _SCHEDULED, "", lambda _, answer: answers.append(answer))
         if found := [answer[name] for answer in answers if name in answer]:
             return max(found, key=lambda event: event.seen_s)
         if any(event.name == name for event in self._schedule.events):
@@ -106,26 +108,28 @@ class ReportCollector:
             "event", f"no event called {name[:63]!r} was recorded in the last {KEPT_DAYS} days", hint
         )
 
-    def _nodes(self) -> list[NodeView]:
-        return [NodeView(self._gossip.member), *self._queries.others()]
+    def _members(self) -> list[Source]:
+        nodes = [NodeView(self._gossip.member), *self._queries.others()]
+        return [Source(node, node.name, node.member.zone) for node in nodes]
 
     async def _ask(
         self,
-        nodes: Sequence[NodeView],
+        sources: Sequence[Source],
         question: _Question,
         argument: str,
-        add: Callable[[Member, Any], None],
+        add: Callable[[Source, Any], None],
     ) -> None:
         """Call `add` in a thread with each answer, one after the other."""
         ends_at = time.monotonic() + _ROUND_S
-        waiting = iter(nodes)
+        waiting = iter(sources)
         adding = asyncio.Lock()
 
         async def keep_asking() -> None:
-            while time.monotonic() < ends_at and (node := next(waiting, None)):
-                if (answer := await self._answer_of(node, question, argument)) is not None:
+            while time.monotonic() < ends_at and (source := next(waiting, None)):
+                asked = f"{argument}~{to_argument(source.copies)}" if source.copies else argument
+                if (answer := await self._answer_of(source.holder, question, asked)) is not None:
                     async with adding:
-                        await asyncio.to_thread(add, node.member, answer)
+                        await asyncio.to_thread(add, source, answer)
 
         await asyncio.gather(*(keep_asking() for _ in range(_AT_ONCE)))
 
@@ -140,20 +144,15 @@ class ReportCollector:
                 return await self._queries.handlers[question.name](argument)
         return None
 
-    async def _answer_overview(self, argument: str) -> Overview | None:
-        span, _ = _parse(argument)
-        return await self._recorder.read(partial(read_overview, span=span)) if span else None
-
-    async def _answer_curves(self, argument: str) -> Curves | None:
-        span, ids = _parse(argument)
-        return await self._recorder.read(partial(read_curves, span=span, stream_ids=ids)) if span else None
-
-
-def _parse(argument: str) -> tuple[Span | None, set[str]]:
-    match = _ARGUMENT.fullmatch(argument)
-    if match is None or int(match[2]) - int(match[1]) > _SPAN_MAX_S + 2 * STEP_S:
-        return None, set()
-    return Span(int(match[1]), int(match[2])), set(match[3].split("-"))
+    async def _answer(self, read: Callable[[RecordStore, Wanted], object], argument: str) -> object:
+        match = _ARGUMENT.fullmatch(argument)
+        if match is None or int(match[2]) - int(match[1]) > _SPAN_MAX_S + 2 * STEP_S:
+            return None
+        copies = from_argument(match[4], set[Key]) if match[4] else set()
+        if copies is None:
+            return None
+        wanted = Wanted(Span(int(match[1]), int(match[2])), set(match[3].split("-")), copies)
+        return await self._recorder.read(lambda store: read(store, wanted))
 
 
 def _span_of(since: float | None, until: float | None, now_s: float) -> Span:

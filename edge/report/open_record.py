@@ -24,7 +24,7 @@ from edge.report.records import (
 
 NAMES_STORED = 64  # of each group
 NAMES_COUNTED = 1024  # the largest of a group, which stay once there are twice as many
-EVENTS_OF_KIND_MAX = 50
+EVENTS_OF_KIND_MAX = 200
 _SIGHTINGS_MAX = 4096
 
 
@@ -74,6 +74,7 @@ class OpenRecord:
         ]
         ranked |= {VIEWERS: streams, SENT: streams}
         self.notes.lacks_streams = len(streams) > NAMES_STORED
+        self.notes.serial += 1
         sums = {
             group: {name: pack(table[name]) for name in ranked[group][:NAMES_STORED] if name in table}
             for group, table in self._groups.items()

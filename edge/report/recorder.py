@@ -15,13 +15,14 @@ from edge.net.text import printable
 from edge.node.build import Serving
 from edge.node.orders.events import DurableEvents
 from edge.node.orders.schedule import Schedule
+from edge.node.overload.monsoon import MonsoonRunner
 from edge.report.answers import read_latest_events
 from edge.report.file import ReportFile
-from edge.report.orders import OrderWatch
 from edge.report.pacing import paced
 from edge.report.records import BLOCK_S, SENT, TOTAL, VIEWERS, Event
 from edge.report.sampler import NodeSampler
-from edge.report.store import NodeSample, RecordStore
+from edge.report.store import RecordStore, Sample
+from edge.report.watches import CapWatch, OrderWatch, WorstWatch
 from edge.state.viewers.usage import Usage
 
 SAMPLE_EVERY_S = 1.0
@@ -30,14 +31,21 @@ DISK_TIMEOUT_S = 2.0  # at the start and the end of the process
 SAMPLES_WAITING_MAX = 256
 _EVENTS_WAITING_MAX = 2048
 _TEXT_MAX = 400
-_JOBS_MAX = 4
+_JOBS_MAX = 64  # several members may offer records or ask for copies at once
 
 
 class Recorder:
     """Records what reports need of one node."""
 
     def __init__(
-        self, config: Config, gossip: GossipNode, serving: Serving, events: DurableEvents, schedule: Schedule
+        self,
+        config: Config,
+        gossip: GossipNode,
+        serving: Serving,
+        events: DurableEvents,
+        schedule: Schedule,
+        *,
+        monsoon: MonsoonRunner,
     ) -> None:
         file = ReportFile(Path(config.state_folder), config.node.cluster) if config.state_folder else None
         self.store = RecordStore(config.node.name, file, serving.cache.streams.name_of)
@@ -45,12 +53,15 @@ class Recorder:
         self._census = serving.census
         self._sampler = NodeSampler(gossip, serving, schedule)
         self._orders = OrderWatch(gossip, events, self._queue_event)
+        self._worst = WorstWatch(monsoon, self._queue_event)
+        self._caps = CapWatch()
         self._thread = Workers("edge-records", 1, _JOBS_MAX)
-        self._samples = deque[NodeSample]()  # the thread takes them
+        self._samples = deque[Sample]()  # the thread takes them
         self._events = deque[Event]()
         self._has_sampled = asyncio.Event()
         self._write_at = 0.0
         self._is_open = False
+        self._has_left = False  # then its nginx may stop, which is no fault
 
     async def open(self, events_max: int) -> list[Event]:
         """Return the latest events that earlier processes have observed, the oldest first."""
@@ -66,7 +77,7 @@ class Recorder:
         watched_s = {stream: length_s * viewers for stream, viewers in usage.viewers.items()}
         totals = {VIEWERS: sum(watched_s.values()), SENT: sum(usage.sent_bytes.values())}
         self._queue_sample(
-            NodeSample(
+            Sample(
                 usage.end_s - length_s,
                 usage.end_s,
                 {TOTAL: totals, VIEWERS: watched_s, SENT: dict(usage.sent_bytes)},
@@ -75,6 +86,10 @@ class Recorder:
 
     def add_event(self, event: GossipEvent) -> None:
         """Add what this node has observed."""
+        if self._has_left and event.kind == "nginx-status":
+            return
+        if event.kind == "quality" and not self._caps.is_news(event.text):
+            return
         at_s = self._gossip.wall_s(time.monotonic())
         self._queue_event(Event(at_s, event.kind, event.node, event.text, isinstance(event, UrgentEvent)))
         if event.kind == "left":
@@ -82,6 +97,7 @@ class Recorder:
 
     def on_leave(self, node: str) -> None:
         """A member, or this node, leaves the cluster in order."""
+        self._has_left |= node == self.store.node
         self._queue_sample(self._sampler.departure(node))
 
     async def run(self) -> None:
@@ -128,8 +144,9 @@ class Recorder:
         self._census.report_usage()
         self._queue_sample(self._sampler.take())
         self._orders.check_purges()
+        self._worst.check(self._gossip.wall_s(time.monotonic()))
 
-    def _queue_sample(self, sample: NodeSample) -> None:
+    def _queue_sample(self, sample: Sample) -> None:
         if any(any(amounts.values()) for amounts in sample.amounts.values()):
             self._write_at = 0.0
         if len(self._samples) < SAMPLES_WAITING_MAX:

@@ -31,6 +31,11 @@ STRANDED = "stranded"  # viewers of other nodes that do not answer, by node
 CDN_SESSIONS = "cdn-sessions"  # by CDN
 CDN_BYTES = "cdn-bytes"  # estimated, by CDN
 
+# The kinds of events that only records have
+ORDER = "order"
+PURGE = "purge"
+WORST = "worst"  # the highest figure of a shortage
+
 # The states of a member
 ALIVE = "alive"
 LEFT = "left"
@@ -40,6 +45,8 @@ PARTITIONED = "partitioned"  # silent, together with others
 type Series = "array[float]"  # a value for each step of a block
 Packed = Annotated[bytes, Meta(min_length=_PACKED.size, max_length=_PACKED.size)]
 Sums = dict[str, dict[str, Packed]]  # by group and name
+_Integer = Annotated[int, Meta(ge=0, le=2**63 - 1)]  # as SQLite has them
+Key = tuple[_Integer, _Integer]  # block and ident of a record
 NameOf = Callable[[str], str]  # from a playlist to its stream
 
 
@@ -107,6 +114,8 @@ class Notes(Struct):
     scheduled: dict[str, Scheduled] = {}
     dropped_events: dict[str, int] = {}  # by kind
     lacks_streams: bool = False  # there were more than it names
+    serial: int = 0  # grows while the node adds to the record
+    zone: str = ""  # of the node; only in a copy
 
 
 class Row(NamedTuple):
@@ -116,6 +125,26 @@ class Row(NamedTuple):
     ident: int  # random; a block has a record for each process
     notes: bytes
     sums: bytes
+    is_copy: bool = False  # of another process, whose node has it as its own record or has lost it
+
+    @property
+    def key(self) -> Key:
+        """The same for a record and all its copies."""
+        return self.block, self.ident
+
+    @property
+    def size_bytes(self) -> int:
+        """Of notes and sums."""
+        return len(self.notes) + len(self.sums)
+
+
+class Label(Struct, frozen=True, array_like=True, gc=False):
+    """Says which version of whose record a node has."""
+
+    key: Key
+    serial: int
+    node: str
+    zone: str
 
 
 class Sightings:

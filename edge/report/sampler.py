@@ -24,7 +24,7 @@ from edge.report.records import (
     Scheduled,
     Sighting,
 )
-from edge.report.store import NodeSample
+from edge.report.store import Sample
 
 
 class NodeSampler:
@@ -39,7 +39,7 @@ class NodeSampler:
         self._cdn_sessions = Counter[str]()
         self._last_alive: dict[str, tuple[int, float]] = {}  # by member: its generation, and when
 
-    def take(self) -> NodeSample:
+    def take(self) -> Sample:
         """What has happened since the last call."""
         now = time.monotonic()
         wall_s = self._gossip.wall_s(now)
@@ -57,15 +57,13 @@ class NodeSampler:
             event.name: Scheduled((event.at_ms or 0) / 1000, event.ends_ms / 1000, wall_s)
             for event in self._schedule.near(0)
         }
-        return NodeSample(wall_s - length_s, wall_s, amounts, list(self._sightings(wall_s)), scheduled)
+        return Sample(wall_s - length_s, wall_s, amounts, list(self._sightings(wall_s)), scheduled)
 
-    def departure(self, node: str) -> NodeSample:
+    def departure(self, node: str) -> Sample:
         """A member leaves. It may be back before the next sample."""
         wall_s = self._gossip.wall_s(time.monotonic())
         known = self._last_alive.get(node)
-        return NodeSample(
-            wall_s, wall_s, {}, [Sighting(node, known[0], LEFT, wall_s, wall_s)] if known else []
-        )
+        return Sample(wall_s, wall_s, {}, [Sighting(node, known[0], LEFT, wall_s, wall_s)] if known else [])
 
     def _new_origin_bytes(self) -> float:
         before = self._origin_bytes

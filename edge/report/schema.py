@@ -6,7 +6,7 @@ from msgspec import Struct, field
 
 PATH = "/v1/report"
 SPAN_MAX_DAYS = 7
-TIMEOUT_S = 150.0  # a node answers sooner, with what it has collected
+TIMEOUT_S = 210.0  # a node answers sooner, with what it has collected
 
 Reason = Literal["no_answer", "no_curves", "gone", "not_recorded"]
 
@@ -81,7 +81,7 @@ class Report(Struct, frozen=True, kw_only=True):
     event: str  # the name of the scheduled event, if it is about one
     start: float
     end: float
-    nodes: list[str]  # that have answered
+    nodes: list[str]  # that have answered, or of whose records others have copies
     total: Audience
     streams: list[Audience]
     zones: list[Audience]

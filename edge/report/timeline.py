@@ -1,40 +1,42 @@
-"""Makes one line of the events in which several nodes have observed the same thing."""
+"""Makes one line of all events about one fault: what was wrong at its worst, what the cluster did, and for how long.
+
+Events are sentences, also in the records of earlier processes. The part before the first semicolon says what is wrong,
+and the rest what is done about it.
+"""
 
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
 
 from msgspec.structs import replace
 
 from edge.decide.overload.level import Mode
-from edge.report.orders import ORDER, PURGE
+from edge.report.orders import PURGED
 from edge.report.pacing import paced
-from edge.report.records import Event
+from edge.report.records import ORDER, PURGE, WORST, Event
 from edge.report.schema import Entry
-from edge.report.wording import listed
+from edge.report.wording import duration, listed
 
+_ENDS = {
+    "released": "quarantined",
+    "storm-over": "storm",
+    "clock-ok": "clock",
+}  # with the kinds that they end
+# Faults of a subject, which last until an event about it is no fault.
+_OF_SUBJECT = ("origin", "cut-off", "cdn", "stream", "balancer", "nginx", "nginx-status", "state")
+_OTHERS = ("monsoon", "shortage", "quality", "path", "reroute", "cluster-key", "conflict", "purges")
 # Members and partitions are not among them: `edge.report.presence` knows more about these than any one node did.
-SHOWN_KINDS = frozenset(
-    (
-        *("origin", "cdn", "stream", "monsoon", "shortage", "quality", "reroute", ORDER, PURGE),
-        *(
-            "quarantined",
-            "released",
-            "storm",
-            "storm-over",
-            "clock",
-            "clock-ok",
-            "conflict",
-            "nginx",
-            "purges",
-            "state",
-        ),
-    )
-)
-_SAME_WITHIN_S = 60.0
-# So many parts of a text, between colons, say what has happened. The rest is a reason, in which nodes may differ.
-_TELLING_PARTS = {"origin": 1, "cdn": 1, "quarantined": 1, "monsoon": 1, "quality": 2}
-_MEASURED = re.compile(r"(?<!\S)\d[\d,.]*(?=[\s%])")
+SHOWN_KINDS = frozenset((*_OF_SUBJECT, *_ENDS, *_ENDS.values(), *_OTHERS, ORDER, PURGE, WORST))
+_PAUSE_MAX_S = 120.0  # what begins again within this time stays in its line
+_MEASURED = re.compile(r"(?<!\S)\d+(?:\.\d+)?(?=%| s\b)")
 _TRANSITION = re.compile(r"monsoon mode: (\w+) (?:to|in) (\w+)[^,]*, level (\d): (.*)")
+_LEVEL = re.compile(r"monsoon mode is at level (\d)")
+_SHORTAGE = re.compile(r"over for (?P<whom>.*?): (?P<over>.*)|(?P<what>.*?); for (?P<those>.*?): .*")
+CAP = re.compile(r"zone (.*?): bitrate (?:capped at (\d+)|cap removed)")
+_PLACE = re.compile(r"viewers (.*?) (?:stalled|are no longer|play well)")
+_MOVED = re.compile(r"(\d+)% moved to")
+_SINCE = re.compile(r", last \w+ (\d+) s ago")
 
 
 class EventFilter:
@@ -58,74 +60,144 @@ class EventFilter:
                 yield event
 
 
+def highest_figure(text: str) -> float:
+    """The highest percentage or number of seconds in a text; 0 if it has none."""
+    return max(map(float, _MEASURED.findall(text)), default=0)
+
+
 def most_important[Line: (Event, Entry)](lines: Iterable[Line], count: int) -> list[Line]:
     """So many lines, in order of time. Purges are left out first, faults last, and older ones before newer ones."""
     kept = sorted(lines, key=lambda line: (line.kind == PURGE, not line.is_fault, -line.at_s))[:count]
     return sorted(kept, key=lambda line: line.at_s)
 
 
+@dataclass(slots=True)
+class _Reading:
+    """What an event of a node means."""
+
+    node: str
+    event: Event
+    topic: str  # events with the same one share a line
+    text: str
+    is_end: bool | None = None  # None: it is about a moment
+    part: str = ""  # of the topic, which begins and ends by itself
+    name: str = ""  # the text goes on with a list of these
+    severity: tuple[float, ...] = ()  # the text with the highest is shown, and of equal ones the latest
+    until_s: float = 0.0  # when its part ended at this node, or was last observed
+    is_over: bool = False  # whether the node has seen that end
+
+
 def merge_events(
-    observed: Iterable[tuple[str, Event]], has_started: Callable[[str, float, float], bool]
+    observed: Iterable[tuple[str, Event]], ran_until: Callable[[str, float], float]
 ) -> list[Entry]:
-    """Each thing once, at the time when the first node saw it. A fault ends with the next line about its subject.
+    """The lines, in order of time.
 
     Args:
         observed: events, each with the node that has recorded it.
-        has_started: whether a node has started between two times. It then observes again what still lasts.
+        ran_until: the end of the process of a node that ran at some time. It observes nothing after that.
     """
-    entries: list[Entry] = []
-    by_meaning: dict[tuple[str, str, str], Entry] = {}
-    by_subject: dict[tuple[str, str], Entry] = {}
+    topics = defaultdict[str, list[_Reading]](list)
+    lasting: dict[tuple[str, str, str], _Reading] = {}  # the first of each node, topic and part
     for node, event in paced(sorted(observed, key=lambda item: item[1].at_s)):
-        subject = (event.kind, _subject(node, event))
-        meaning = (*subject, _meaning(event))
-        if entry := by_meaning.get(meaning):
-            is_latest = by_subject[subject] is entry
-            lasts = is_latest and bool(subject[1])
-            if node not in entry.seen_by and (lasts or event.at_s <= entry.at_s + _SAME_WITHIN_S):
-                entry.seen_by.append(node)
-                continue
-            repeats = is_latest and node in entry.seen_by and event.kind not in (ORDER, PURGE)
-            if repeats and has_started(node, max(entry.at_s, event.at_s - _SAME_WITHIN_S), event.at_s):
-                continue
-        if subject[1] and (before := by_subject.get(subject)) and before.is_fault:
-            before.end = event.at_s
-        entry = Entry(event.at_s, event.kind, event.text, event.is_fault, seen_by=[node])
-        by_meaning[meaning] = entry
-        by_subject[subject] = entry
-        entries.append(entry)
-    return entries
+        if (reading := _read(node, event)) is None:
+            continue
+        key = (node, reading.topic, reading.part)
+        first = lasting.pop(key, None)
+        if first and first.until_s < event.at_s - 1:  # of an earlier process
+            first = None
+        reading.until_s = event.at_s
+        if reading.is_end is False:
+            reading.until_s = event.at_s if first else ran_until(node, event.at_s)
+            lasting[key] = first or reading
+        elif reading.is_end and first:
+            first.until_s = reading.event.at_s
+            first.is_over = True
+        topics[reading.topic].append(reading)
+    lines = [_line(episode) for readings in paced(topics.values()) for episode in _episodes(readings)]
+    return sorted(lines, key=lambda line: line.at_s)
 
 
-def group_caps(entries: Iterable[Entry]) -> list[Entry]:
-    """One line for the places that get or lose the same bitrate cap at about the same time."""
-    lines: list[Entry] = []
-    groups: dict[tuple[str, ...], tuple[Entry, list[str]]] = {}  # the latest, by change and nodes
-    for entry in entries:
-        if entry.kind == "quality":
-            place, _, rest = entry.text.partition(": ")
-            change = rest.partition(": ")[0]
-            name = place.removeprefix("zone ").replace(", isp ", "/")
-            key = (change, *entry.seen_by)
-            first, names = groups.get(key, (entry, []))
-            if names and name not in names and entry.at_s <= first.at_s + _SAME_WITHIN_S:
-                names.append(name)
-                first.text = f"{change} in {listed(names)}"
-                continue
-            groups[key] = (entry, [name])
-        lines.append(entry)
-    return lines
+def _episodes(readings: Iterable[_Reading]) -> list[list[_Reading]]:
+    episodes: list[list[_Reading]] = []
+    until_s = 0.0
+    for reading in sorted(readings, key=lambda reading: reading.event.at_s):
+        if not episodes or reading.event.at_s > until_s + _PAUSE_MAX_S:
+            episodes.append([])
+        episodes[-1].append(reading)
+        until_s = max(until_s, reading.until_s)
+    return episodes
 
 
-def _subject(node: str, event: Event) -> str:
-    """What an event is about; empty if that is the node itself."""
-    if event.kind == "quality":
-        return event.text.partition(": ")[0]
-    return "" if event.subject == node and event.kind != "reroute" else event.subject
+def _line(episode: Sequence[_Reading]) -> Entry:
+    begun = [reading for reading in episode if not reading.is_end]
+    nodes = sorted({reading.node for reading in begun or episode})
+    if not begun:  # it began before the records that were read
+        event = episode[0].event
+        return Entry(event.at_s, event.kind, event.text, seen_by=nodes)
+    ranked = sorted(begun, key=lambda reading: reading.severity)
+    worst = ranked[-1]
+    text = worst.text.partition("; ")[0]
+    text += listed(list(dict.fromkeys(reading.name for reading in begun)))
+    remedies = [remedy for reading in ranked if (remedy := reading.text.partition("; ")[2])]
+    parts = [text, *remedies[-1:]]
+    start_s = begun[0].event.at_s
+    last = max(begun, key=lambda reading: (reading.until_s, reading.is_over))
+    length = duration(max(1, last.until_s - start_s))
+    repeats = Counter((one.node, one.part) for one in begun if one.is_over or one.is_end is None)
+    if (times := max(repeats.values(), default=0)) > 1:
+        parts.append(f"{times} times within {length}")
+    elif last.is_over:
+        parts.append(f"over after {length}")
+    is_fault = any(reading.event.is_fault for reading in begun)
+    end_s = last.until_s if last.until_s > start_s else None
+    return Entry(start_s, worst.event.kind, "; ".join(parts), is_fault, end_s, nodes)
 
 
-def _meaning(event: Event) -> str:
-    """The text without what each node measures for itself."""
-    if event.kind in ("stream", "shortage"):
-        return _MEASURED.sub("", event.text)
-    return ": ".join(event.text.split(": ")[: _TELLING_PARTS.get(event.kind)])
+def _read(node: str, event: Event) -> _Reading | None:
+    """None if it is not worth a line."""
+    if event.kind == WORST:
+        event = replace(event, kind="monsoon" if _LEVEL.match(event.text) else "shortage")
+    kind = event.kind
+    text = event.text.replace("this node", node).replace("the zone is", f"the zone of {node} is")
+    figure = highest_figure(text)
+    reading = _Reading(node, event, f"{kind} {text}", text)
+    if kind in _OF_SUBJECT or kind in _ENDS or kind in _ENDS.values():
+        reading.topic = f"{_ENDS.get(kind, kind)} {event.subject}"
+        reading.is_end = not event.is_fault if kind in _OF_SUBJECT else kind in _ENDS
+        if since := _SINCE.search(text):
+            reading.event = replace(event, at_s=event.at_s - int(since[1]))
+            reading.text = _SINCE.sub("", text)
+    elif kind == "monsoon":
+        level = _LEVEL.match(text)
+        reading = _Reading(
+            node, event, kind, text, not level, severity=(int(level[1]) if level else 0, figure)
+        )
+    elif kind == "shortage":
+        return _read_shortage(reading, figure)
+    elif kind == "quality" and (cap := CAP.match(text)):
+        text = f"bitrates were capped, down to {cap[2]} kbit/s, because viewers stalled in "
+        place = cap[1].replace(", isp ", "/")
+        reading = _Reading(node, event, kind, text, not cap[2], name=place, severity=(-int(cap[2] or 0),))
+    elif kind in ("path", "reroute") and (whose := _PLACE.search(text)):
+        severity = (kind == "reroute", "they return" not in text, sum(map(int, _MOVED.findall(text))))
+        topic = f"path {whose[1]} {event.subject}"
+        reading = _Reading(node, event, topic, text, "stalled" not in whose[0], kind, severity=severity)
+    elif kind == PURGE and text.startswith(PURGED):
+        reading = _Reading(node, event, kind, PURGED, name=text.removeprefix(PURGED))
+    elif kind == ORDER:
+        reading.topic += f" {event.at_s}"  # each is a line, because their order matters
+    return reading
+
+
+def _read_shortage(reading: _Reading, figure: float) -> _Reading | None:
+    """The other events of this kind say what a node has learned about its link."""
+    if match := _SHORTAGE.fullmatch(reading.event.text):
+        service = (match["whom"] or match["those"]).partition("service ")[2]
+        reading.topic = f"{_MEASURED.sub('', match['what'] or match['over'])} {service}"
+        reading.is_end = match["over"] is not None
+        reading.severity = (figure,)
+    else:
+        reading.topic = f"link {reading.node}"
+        reading.part = reading.text
+        reading.text = f"{reading.node} {reading.text}"
+    return None if reading.event.text.startswith("tries whether") else reading

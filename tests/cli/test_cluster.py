@@ -142,7 +142,7 @@ async def test_events_are_listed_by_time(ask):
     assert "[after 6 s]" in lines[2]  # not taken for markup
     assert len((await ask("events", "--last", "1")).output.splitlines()) == 2
     _, durable = (await ask("events", "--durable")).output.splitlines()
-    assert durable.split()[1:] == ["purge", "prefix:/live/", "hard", "delhi", "1", "of", "3"]
+    assert " ".join(durable.split()[1:]) == "purge an operator purged prefix /live/ (hard) delhi 1 of 3"
 
 
 async def test_moves_of_streams_are_listed_in_words(ask, monkeypatch):
@@ -152,17 +152,17 @@ async def test_moves_of_streams_are_listed_in_words(ask, monkeypatch):
         (
             "override",
             encode(move).decode(),
-            f"gone at http://a since {clock(4)}; moved to http://b, which is not aligned",
+            f"stream /a.m3u8 gone at http://a since {clock(4)}; moved to http://b, which is not aligned",
         ),
-        ("override", encode(back).decode(), "returned to its usual origin"),
-        ("override", '{"of":"a later version"}', '{"of":"a later version"}'),
-        ("user", encode(back).decode(), encode(back).decode()),
+        ("override", encode(back).decode(), "stream /a.m3u8 returned to its usual origin"),
+        ("override", '{"of":"a later version"}', 'stream/a.m3u8 {"of":"a later version"}'),
+        ("user", encode(back).decode(), f"sent the event stream/a.m3u8: {encode(back).decode()}"),
     ]
     for kind, body, text in cases:
         event = EVENTS["events"][0] | {"kind": kind, "key": "stream/a.m3u8", "body": body}
         monkeypatch.setitem(EVENTS, "events", [event])
         for options in ((), ("--durable",)):
-            assert f"stream/a.m3u8 {text}" in (await ask("events", *options)).output
+            assert text in (await ask("events", *options)).output
 
 
 @pytest.mark.parametrize(

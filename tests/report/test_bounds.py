@@ -10,10 +10,14 @@ from contextlib import closing
 import msgspec
 import pytest
 
+from edge.model import Member, Status
+from edge.report.answers import Wanted, read_overview
+from edge.report.draft import Draft, Source
 from edge.report.file import BLOCKS_MAX, ReportFile
 from edge.report.open_record import NAMES_STORED
 from edge.report.recorder import SAMPLES_WAITING_MAX
 from edge.report.records import (
+    ALIVE,
     BLOCK_S,
     BLOCK_STEPS,
     FROM_ORIGINS,
@@ -23,11 +27,16 @@ from edge.report.records import (
     VIEWERS,
     Notes,
     Row,
+    Sighting,
+    Span,
     encode,
     pack,
 )
+from edge.report.store import RecordStore, Sample
+from edge.state.view import NodeView
 from edge.state.viewers.usage import Usage
 from running_node import joined
+from speed import least_cpu_s
 
 MIB = 2**20
 STREAMS = [f"/live/{random.Random(number).getrandbits(128):x}/main.m3u8" for number in range(10_000)]
@@ -66,6 +75,31 @@ async def test_usage_that_the_disk_does_not_take_is_dropped_and_counted(running)
     for _ in range(SAMPLES_WAITING_MAX + 10):
         recorder.add_usage(Usage(1, 2, {}, {}))
     assert recorder.store.dropped["sample"] >= 10
+
+
+def test_work_for_a_report_grows_no_faster_than_the_restarts_in_it():
+    def report_on(restarts):
+        store = RecordStore("a", None, str)
+        for start_s in range(0, 85_000, 85_000 // restarts):
+            process = RecordStore("a", None, str)
+            process.add(
+                Sample(start_s, start_s + 8, {}, [Sighting("a", start_s, ALIVE, start_s + 1, start_s + 8)])
+            )
+            process.write()
+            for row, _ in process.records(process.blocks()):
+                store.put("a", row)
+
+        def work():
+            draft = Draft(day := Span(0, 86_400), 86_400, ["a"], str)
+            draft.add_overview(
+                Source(NodeView(Member("a", 1, Status.ALIVE, "127.0.0.1", 1)), "a", ""),
+                read_overview(store, Wanted(day)),
+            )
+            assert "crashed" in draft.finish("edge", "").timeline[1].text
+
+        return work
+
+    assert least_cpu_s(report_on(4000)) < 8 * least_cpu_s(report_on(1000))
 
 
 def full_records(last_block):

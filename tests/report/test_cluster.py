@@ -3,68 +3,15 @@
 import asyncio
 import time
 
-import msgspec
 import pytest
 
-from edge.gossip import GossipNode
 from edge.model import PlaceHealth, ViewerHealth
 from edge.node.viewers.health import HealthMonitor
-from edge.report.schema import Report
 from edge.state.viewers.usage import OTHER, Usage
+from report.recording import MAIN, VIEWER_BYTES, divided, kill, missing, next_step, post, watch
 from running_node import joined
 
-MAIN = "/live/main.m3u8"
 HINDI = "/live/hindi.m3u8"
-VIEWER_BYTES = 250_000  # in a second: 2,000 kbit/s
-
-
-@pytest.fixture
-def start(running, tmp_path):
-    def start(name, **settings):
-        return running.start(name, node__state_path=str(tmp_path / name), **settings)
-
-    return start
-
-
-@pytest.fixture
-def report(http):
-    async def report(node, **query):
-        async with http.get(f"{node.member.admin}/v1/report", params=query) as response:
-            assert response.status == 200, await response.text()
-            return msgspec.json.decode(await response.read(), type=Report)
-
-    return report
-
-
-async def next_step():
-    await asyncio.sleep(10.01 - time.time() % 10)
-    return int(time.time())
-
-
-async def watch(nodes, seconds, viewers):
-    """The nodes share the viewers evenly."""
-    for _ in range(seconds):
-        began = time.time()
-        await asyncio.sleep(1)
-        shares = {stream: count / len(nodes) for stream, count in viewers.items()}
-        sent = {stream: round(VIEWER_BYTES * share) for stream, share in shares.items()}
-        for node in nodes:
-            node.recorder.add_usage(Usage(began, time.time(), shares, sent))
-
-
-async def kill(running, name):
-    """As kill -9: nothing more is written."""
-    running.nodes[name].recorder.store.write = lambda: None
-    await running.crash(name)
-
-
-async def post(http, node, path, **fields):
-    async with http.post(node.member.admin + path, json=fields) as response:
-        assert response.status == 202, await response.text()
-
-
-def missing(found):
-    return [(gap.node, gap.reason) for gap in found.missing]
 
 
 @pytest.mark.sim
@@ -129,11 +76,12 @@ async def test_corrections_and_names_are_merged_across_nodes(running, report):
     week = await report(pune, since=time.time() - 7 * 86_400)
     assert (week.total, week.streams, max(week.curve.viewers)) == (found.total, found.streams, 15)
     assert found.notes == [
-        "The figures of agra and pune will be lost at a restart: there is no folder for them; set node.state_path."
+        "The figures of agra and pune are kept only in memory: there is no folder for them; set node.state_path."
     ]
 
 
-async def test_report_says_whose_figures_are_missing(running, start, report, tmp_path):
+async def test_report_says_whose_figures_are_missing(running, start, report, tmp_path, monkeypatch):
+    monkeypatch.setattr("edge.report.copies.choose_keepers", lambda *_: [])
     nodes = [await start(name) for name in ("pune", "mute", "half", "gone", "wiped")]
     await joined(*nodes)
     since = await next_step()
@@ -153,25 +101,18 @@ async def test_report_says_whose_figures_are_missing(running, start, report, tmp
         "wiped": "not_recorded",
     }
     assert all((gap.start, gap.end) == pytest.approx((since, since + 20), abs=1) for gap in found.missing)
-    assert (found.total.viewer_minutes, found.total.peak_viewers, found.notes) == (2, 3, [])
+    assert (found.total.viewer_minutes, found.total.peak_viewers) == (2, 3)
+    assert [note.split(". ")[0] for note in found.notes] == ["Records at wiped were damaged"]
     assert missing(await report(nodes[0], until=since - 60)) == [("", "not_recorded")]
 
 
 @pytest.mark.sim
 @pytest.mark.parametrize("side", [("c", "d"), ("d",)])
-async def test_partition_is_one_line_and_no_loss(running, report, monkeypatch, side):
+async def test_partition_is_one_line_and_no_loss(running, report, side):
     nodes = await running.start_nodes("a", "b", "c", "d")
     since = await next_step() + 10
     await asyncio.sleep(13)
-    sides = {node.member.address: node.member.name in side for node in nodes}
-    receive = GossipNode.receive_datagram
-
-    def receive_from_own_side(node, data, address, *rest):
-        if sides[address] == sides[node.member.address]:
-            receive(node, data, address, *rest)
-
-    with monkeypatch.context() as patch:
-        patch.setattr(GossipNode, "receive_datagram", receive_from_own_side)
+    with divided(nodes, lambda name: name in side):
         await asyncio.sleep(25)
         during = await report(nodes[0], since=since)
     assert missing(during) == [(name, "gone") for name in side]

@@ -1,16 +1,19 @@
 """A node's records when its file fails or is full."""
 
+import random
+import shutil
 import sqlite3
 from contextlib import closing
 
 import pytest
 
-from edge.report.answers import read_overview
+from edge.report.answers import Wanted, read_overview
 from edge.report.file import ReportFile
-from edge.report.records import BLOCK_S, SENT, TOTAL, Event, Row, Span
-from edge.report.store import NodeSample, RecordStore
+from edge.report.records import BLOCK_S, SENT, TOTAL, Event, Notes, Row, Span, encode
+from edge.report.store import RecordStore, Sample
 
-DAY = Span(0, 86_400)
+FIRST_BLOCK = 3_000_000  # in 2027
+DAY = Wanted(Span(0, 86_400))
 
 
 @pytest.fixture
@@ -26,7 +29,7 @@ def store_of(file):
 def send(store, blocks):
     """One byte in each block."""
     for block in blocks:
-        store.add(NodeSample(block * BLOCK_S, block * BLOCK_S + 1, {TOTAL: {SENT: 1}}))
+        store.add(Sample(block * BLOCK_S, block * BLOCK_S + 1, {TOTAL: {SENT: 1}}))
         store.write()
 
 
@@ -66,6 +69,53 @@ def test_damaged_record_is_left_out(file, damage):
     execute(file, f"UPDATE records SET sums = {damage} WHERE block = 1")
     store = store_of(file)
     assert (sent(store), store.errors) == (2, 1)
+
+
+def places_to_damage(size_bytes):
+    """The headers of the file and of its first pages, and random places."""
+    headers = [page * 4096 + offset for page in range(6) for offset in (0, 8, 4096 - 64)]
+    return [*range(16, 112, 8), *headers, *random.Random(1).sample(range(size_bytes - 64), 40)]
+
+
+@pytest.mark.parametrize(
+    "streams", [3, pytest.param(64, marks=pytest.mark.nightly)], ids=["small", "several pages"]
+)
+@pytest.mark.parametrize("noise", [bytes, random.Random(2).randbytes], ids=["zeros", "random"])
+def test_64_damaged_bytes_cost_only_the_records_that_they_touch(file, tmp_path, streams, noise):
+    store = store_of(file)
+    rng = random.Random(3)
+    for block in range(FIRST_BLOCK, FIRST_BLOCK + 30):
+        for step in range(0, BLOCK_S, 60):
+            amounts = {TOTAL: {SENT: 6}, SENT: {f"/{number}": rng.random() for number in range(streams)}}
+            store.add(Sample(block * BLOCK_S + step, block * BLOCK_S + step + 10, amounts))
+        store.write()
+    store.close()
+    whole = file.path.read_bytes()
+    wanted = Wanted(Span(FIRST_BLOCK * BLOCK_S, (FIRST_BLOCK + 30) * BLOCK_S))
+    for place in places_to_damage(len(whole)):
+        (folder := tmp_path / "damaged").mkdir()
+        (folder / "report.db").write_bytes(whole[:place] + noise(64) + whole[place + 64 :])
+        with closing(store_of(ReportFile(folder, "edge"))) as store:
+            found = read_overview(store, wanted)
+        lost = 30 - found.totals[TOTAL].get(SENT, 0) / 60
+        assert lost in (0, 1, 2), place  # two, if the bytes are at the border between them
+        assert (found.problem, found.was_damaged or not lost) == ("", True), place
+        with closing(store_of(ReportFile(folder, "edge"))) as store:
+            assert read_overview(store, wanted).totals[TOTAL] == found.totals[TOTAL]
+        shutil.rmtree(folder)
+
+
+@pytest.mark.parametrize("has_file", [True, False])
+def test_copies_push_out_no_own_record(file, monkeypatch, has_file):
+    monkeypatch.setattr("edge.report.file.USED_MAX_BYTES", 100_000)
+    monkeypatch.setattr("edge.report.store.MEMORY_MAX_BYTES", 100_000)
+    send(store := store_of(file if has_file else None), range(10))
+    for block in range(50):
+        store.put("agra", Row(block, 1, encode(Notes("agra")), bytes(10_000), is_copy=True))
+        store.write()
+    kept = [label.key[0] for label in read_overview(store, DAY).copies]
+    assert (sent(store), kept) == (10, list(range(50 - len(kept), 50)))
+    assert 5 <= len(kept) < 10
 
 
 def test_file_of_a_newer_version_is_left_alone(file):
@@ -113,4 +163,4 @@ def test_flood_of_one_kind_of_event_hides_no_other():
         store.add(Event(1, kind, "", ""))
     store.write()
     overview = read_overview(store, DAY)
-    assert (overview.events[-1].kind, overview.lacks_events, store.dropped["event"]) == ("origin", True, 950)
+    assert (overview.events[-1].kind, overview.lacks_events, store.dropped["event"]) == ("origin", True, 800)

@@ -135,6 +135,26 @@ async def test_viewers_leave_a_bad_path_and_return(scene, zones, cdns, target):
     assert not scene.nodes["mumbai"].serving.quality.changes
 
 
+@pytest.mark.sim
+@pytest.mark.nightly(but="false")
+@pytest.mark.parametrize("reroute", ["true", "false"])
+async def test_fault_of_a_provider_is_one_line_of_the_report_from_its_start(scene, reroute):
+    await scene.start("mumbai", "pune", quality__reroute=reroute)
+    await scene.watch()
+    began = time.time()
+    scene.is_thin = bad_peering
+    await asyncio.sleep(50)
+    scene.is_thin = lambda *_: False
+    await until(lambda: not scene.phases(), within_s=300)
+    await asyncio.sleep(30)
+    timeline = (await scene.nodes["pune"].reports.report("", None, None)).timeline
+    [line] = [line for line in timeline if line.kind in ("path", "reroute")]
+    remedy = r"94% moved to pune, which helped \(.*\); " if reroute == "true" else ""
+    assert re.fullmatch(rf"\d+% of the viewers of jio in mumbai stalled .*; {remedy}over after .*", line.text)
+    assert line.is_fault
+    assert began < line.at_s < began + 30
+
+
 async def test_a_cdn_for_failover_gets_nobody_while_the_nodes_run(scene):
     await scene.start("mumbai", cdns=CDNS + 'role = "failover"\n')
     await scene.watch()
