@@ -74,7 +74,7 @@ def test_segments_are_counted_by_their_encoded_path(log):
 
 
 def test_cmcd_data_is_reported(log):
-    [reports] = log.write(line(cmcd="bs") + line()).survey.reports.values()
+    [reports] = log.write(line(cmcd="bs") + line()).survey.places.values()
     assert (reports.sessions, reports.stalls, reports.stalled) == (1, 1, ("10.0.0.1",))
 
 

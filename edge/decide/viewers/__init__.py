@@ -19,7 +19,7 @@ How many?  `state`: `active` (who counts here), `players` (several behind one na
            Here: `census`. `node`: `census` asks for the lists, and `shared_viewers` corrects the load of a node.
 Where?     Here: `places` (the operator's table), `sites` (the nearest zone), `restrictions` (who may watch).
            `public`: `proxies` finds the address, and `geo` and `geoip` its place.
-How well?  `state`: `session_health` models a player's buffer from its requests, and `quality` has what it reports with
+How well?  `state`: `session_health` models a player's buffer from its requests, and `place_sums` adds that up with its
            CMCD. `public`: `health` follows the sample. Here: `vanished` finds those whom a node has lost, `health` adds
            up, `path_quality` compares the paths from places to zones, and `quality` turns reports into bitrate caps.
 """

@@ -7,7 +7,7 @@ how the others are: those who have stopped at once while all was well (silent), 
 The alert and the dashboards have the same thresholds.
 """
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Container, Mapping
 from dataclasses import dataclass, field
 
@@ -16,7 +16,8 @@ from edge.decide.viewers.quality import FRESH_S
 from edge.model import NO_HEALTH, PLACES_TOLD, PlaceHealth
 from edge.state.places import ZoneIsp
 from edge.state.view import ClusterView
-from edge.state.viewers.session_health import State
+from edge.state.viewers.place_sums import PlaceSums, sum_places
+from edge.state.viewers.session_health import TROUBLE, State
 
 WARNING_SHARE = 0.01
 CRITICAL_SHARE = 0.05
@@ -101,30 +102,17 @@ def level_of(share: float, viewers: int) -> str:
     return WARNING if share >= WARNING_SHARE else OK
 
 
-def by_place(
-    viewers: Mapping[tuple[str, str, State], float], own: ZoneIsp, viewers_min: int
-) -> tuple[PlaceHealth, ...]:
+def by_place(places: Mapping[ZoneIsp, PlaceSums], zone: str, viewers_min: int) -> tuple[PlaceHealth, ...]:
     """The health of one node's viewers by place. The first is the node's zone, which includes all unnamed places.
 
-    Args:
-        viewers: by zone, provider and state.
-        own: the place of the node, for viewers whose place is unknown.
-        viewers_min: smaller places are not named, because that could reveal a single viewer's data.
+    A place with fewer than `viewers_min` is not named, because that could reveal a single viewer's data.
     """
-    own_zone, own_isp = own
-    places = defaultdict[ZoneIsp, dict[State, float]](dict)
-    for (zone, isp, state), count in viewers.items():
-        _add(places[zone or own_zone, isp or own_isp], {state: count})
-    rest = places.pop((own_zone, ""), {})
-    sizes = {place: sum(states.values()) for place, states in places.items()}
-    large = [place for place in places if sizes[place] >= viewers_min]
-    large.sort(key=lambda place: (-_troubled(places[place]), -sizes[place], place))
-    # A report has room for `PLACES_TOLD` places, and the node's zone takes one of them.
-    named = sorted(large[: PLACES_TOLD - 1])
-    for place, states in places.items():
-        if place not in named:
-            _add(rest, states)
-    return _health((own_zone, ""), rest), *(_health(place, places[place]) for place in named)
+    own = (zone, "")
+    large = [place for place, sums in places.items() if place != own and sums.count() >= viewers_min]
+    large.sort(key=lambda place: (-places[place].count(*TROUBLE), -places[place].count(), place))
+    named = sorted(large[: PLACES_TOLD - 1])  # the node's zone takes one of the places
+    merged = sum_places((place if place in named else own, sums) for place, sums in places.items())
+    return tuple(_health(place, merged.get(place, PlaceSums())) for place in (own, *named))
 
 
 def cluster_health(
@@ -161,16 +149,6 @@ def cluster_health(
     return sums
 
 
-def _add(states: dict[State, float], counts: Mapping[State, float]) -> None:
-    for state, count in counts.items():
-        states[state] = states.get(state, 0.0) + count
-
-
-def _troubled(states: Mapping[State, float]) -> float:
-    return sum(count for state, count in states.items() if state.is_trouble)
-
-
-def _health(place: ZoneIsp, states: Mapping[State, float]) -> PlaceHealth:
-    counted = (State.LATE, State.STUCK, State.FAILED, State.RECOVERED)
-    late, stuck, failed, recovered = (round(states.get(state, 0)) for state in counted)
-    return PlaceHealth(*place, round(sum(states.values())), late, stuck, failed, recovered=recovered)
+def _health(place: ZoneIsp, sums: PlaceSums) -> PlaceHealth:
+    late, stuck, failed, recovered = (round(sums.count(state)) for state in (*TROUBLE, State.RECOVERED))
+    return PlaceHealth(*place, round(sums.count()), late, stuck, failed, recovered=recovered)

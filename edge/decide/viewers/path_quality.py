@@ -16,7 +16,7 @@ from edge.model import PATHS_TOLD, PathQuality, Status
 from edge.state.places import ZoneIsp
 from edge.state.reports import round_to_two_digits
 from edge.state.view import ClusterView
-from edge.state.viewers.quality import STALLED_ADDRESSES_MIN
+from edge.state.viewers.place_sums import STALLED_ADDRESSES_MIN
 
 # No node sees the requests at another CDN. There, the throughput that players report in steering requests counts,
 # and it is compared with what they report at the bad zone.

@@ -17,7 +17,7 @@ from edge.model import PlaceQuality, Quality
 from edge.state.places import ZoneIsp
 from edge.state.reports import Report
 from edge.state.view import ClusterView
-from edge.state.viewers.quality import weighted_quantile
+from edge.state.viewers.place_sums import weighted_quantile
 
 FRESH_S = 30.0  # older reports do not count; nodes send one at least every 10 s
 SETTLE_S = 15.0  # minimum time between two cuts: players follow after some seconds, and old stalls must fade

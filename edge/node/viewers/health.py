@@ -6,7 +6,7 @@ A place is a zone and a provider (ISP). A path is the network between a place an
 import asyncio
 import math
 import time
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Callable, Mapping
 from dataclasses import KW_ONLY, dataclass
 
@@ -20,15 +20,7 @@ from edge.decide.viewers.vanished import FAILING_SHARE, VanishedViewers
 from edge.gossip import GossipNode
 from edge.http.keys import path_of
 from edge.http.response import FULL
-from edge.model import (
-    NO_HEALTH,
-    PATH_MAX_BYTES,
-    STUCK_STREAMS_TOLD,
-    CappedViewers,
-    PathQuality,
-    Quality,
-    ViewerHealth,
-)
+from edge.model import NO_HEALTH, PATH_MAX_BYTES, STUCK_STREAMS_TOLD, PathQuality, Quality, ViewerHealth
 from edge.node.viewers.census import CensusTaker
 from edge.public.overload.protection import Overload
 from edge.public.port.front import FrontCache
@@ -36,8 +28,8 @@ from edge.public.routing.steering_reports import RerouteReports
 from edge.public.viewers.health import SURVEY_EVERY_S, HealthMeter, Survey, add_surveys
 from edge.state.bounded import BoundedDict
 from edge.state.places import ZoneIsp
-from edge.state.viewers.quality import quality_of
-from edge.state.viewers.session_health import State
+from edge.state.viewers.place_sums import PlaceSums, quality_of, sum_places
+from edge.state.viewers.session_health import TROUBLE, State
 
 _ENDED_SHARE = 0.25  # of the viewers; if their stream has ended, nobody counts as vanished
 _ENDED_FOR_S = 30.0
@@ -68,8 +60,10 @@ class HealthMonitor:
         self._capped_at = BoundedDict[ZoneIsp, float](_CAPPED_PLACES_MAX)  # place → when it last had a cap
         self._vanished = VanishedViewers()
         self._ended_at = -math.inf  # when the streams of `_ENDED_SHARE` of the viewers had last ended
-        self._place = self.gossip.member.zone, self.gossip.member.isp
-        self.own = ViewerHealth(by_place({}, self._place, self.viewers_min))  # this node's latest report
+        self._member = self.gossip.member
+        self.own = ViewerHealth(
+            by_place({}, self._member.zone, self.viewers_min)
+        )  # this node's latest report
         self.unreachable: dict[str, int] = {}  # viewers who have vanished with other nodes, by node
         self.streams: dict[str, bool] = {}  # live stream → whether it advances
         self.survey = Survey()  # the latest, of all processes
@@ -88,17 +82,9 @@ class HealthMonitor:
         self.streams = {name: name not in stuck for name in sorted({*self.cache.live_streams(), *stuck})}
         own = self.meter.survey(lambda playlist: name_of(playlist) in stuck, now)
         survey = self.survey = add_surveys([own, *(self.front.surveys() if self.front else ())])
-        self.quality = quality_of(survey.reports, self._place, self.viewers_min, self.meter.viewers.share)
-        # The census knows which viewers have left, and which also count at other nodes.
-        part = self.census.own
-        share = part.share and max(
-            part.share, 1 / (sum(survey.viewers.values()) or 1)
-        )  # never less than one viewer
-        viewers = {
-            (zone, isp, state): count * (part.troubled_share if state.is_trouble else share)
-            for (zone, isp, state), count in survey.viewers.items()
-        }
-        own_zone, *others = by_place(viewers, self._place, self.viewers_min)
+        places = self._distinct(survey)
+        self.quality = quality_of(places, self.viewers_min, self.meter.viewers.share)
+        own_zone, *others = by_place(places, self._member.zone, self.viewers_min)
         if missing := self._find_missing(survey, now, is_leaving=is_leaving):
             if self._vanished.have_given_up:
                 own_zone = replace(own_zone, viewers=own_zone.viewers + missing, vanished=missing)
@@ -111,9 +97,11 @@ class HealthMonitor:
             dict(survey.refused),
             tuple(stuck_names[:STUCK_STREAMS_TOLD]),
             self._paths(survey, now),
-            self._capped(viewers),
+            self._caps.count_viewers(
+                {place: sums.count() for place, sums in places.items()}, self._caps_of_streams()
+            ),
         )
-        has_content = survey.viewers or survey.refused or missing or stuck_names or self.own.paths
+        has_content = survey.places or survey.refused or missing or stuck_names or self.own.paths
         self.gossip.set_health(self.own if has_content else NO_HEALTH, now)
 
     def cluster(self) -> ClusterHealth:
@@ -133,15 +121,32 @@ class HealthMonitor:
         """This node's part of the refused viewers, by reason. The parts of all nodes add up."""
         return self.census.own.refused if len(self.gossip.view().alive) > 1 else self.own.refused
 
+    def _distinct(self, survey: Survey) -> dict[ZoneIsp, PlaceSums]:
+        """The sums, less those who have left or count at other nodes. Unknown places count as that of this node."""
+        own = self._member
+        places = sum_places(
+            ((zone or own.zone, isp or own.isp), sums) for (zone, isp), sums in survey.places.items()
+        )
+        part = self.census.own
+        for sums in places.values():
+            share = part.share and max(part.share, 1 / max(1, sums.count()))  # a single viewer stays one
+            for state in sums.states:
+                sums.states[state] *= part.troubled_share if state in TROUBLE else share
+        return places
+
     def _find_missing(self, survey: Survey, now: float, *, is_leaving: bool) -> int:
         """Update `unreachable`, and return the viewers whom this node itself has lost."""
-        if survey.share(State.ENDED) >= _ENDED_SHARE:
+        everywhere = PlaceSums()
+        for sums in survey.places.values():
+            everywhere.add(sums)
+        viewers = everywhere.count() or 1
+        if everywhere.count(State.ENDED) >= _ENDED_SHARE * viewers:
             self._ended_at = now
         self.unreachable = self._vanished.update(
             self.gossip.view(),
             self.census.latest,
             now,
-            is_failing=survey.share(State.STUCK, State.FAILED) >= FAILING_SHARE,
+            is_failing=everywhere.count(State.STUCK, State.FAILED) >= FAILING_SHARE * viewers,
             may_lose=is_leaving or now < self._ended_at + _ENDED_FOR_S,
             refused=sum(survey.refused.values()) - survey.refused.get(FULL, 0),
         )
@@ -151,14 +156,6 @@ class HealthMonitor:
         self._cut_off_until = {name: until for name, until in self._cut_off_until.items() if now < until}
         if partition := self.gossip.view().partition:
             self._cut_off_until |= dict.fromkeys(partition.lost, now + _AFTER_PARTITION_S)
-
-    def _capped(self, by_state: Mapping[tuple[str, str, State], float]) -> tuple[CappedViewers, ...]:
-        """How many viewers have each cap. Those whose place is unknown count for that of this node."""
-        own_zone, own_isp = self._place
-        viewers = defaultdict[ZoneIsp, float](float)
-        for (zone, isp, _), count in by_state.items():
-            viewers[zone or own_zone, isp or own_isp] += count
-        return self._caps.count_viewers(viewers, self._caps_of_streams())
 
     def _caps_of_streams(self) -> list[tuple[int, float]]:
         """For each stream with withdrawn renditions: the highest bitrate that is left, and its share of the viewers."""

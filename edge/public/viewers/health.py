@@ -5,9 +5,9 @@ and reads what the player reports with CMCD. All other sessions cost only their 
 all viewers. A track is one rendition, and goodput is the rate at which a session receives media.
 """
 
-from collections import Counter, defaultdict
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import NamedTuple
 
@@ -27,9 +27,9 @@ from edge.state.networks import client_network, wider_network
 from edge.state.places import ZoneIsp
 from edge.state.viewers.active import VIEWER_TTL_S, Viewers
 from edge.state.viewers.counts import HASHES, SAMPLE_SIZE, Sampling, Selection, ViewerCounts, limit_for
-from edge.state.viewers.quality import PlaceReports, PlayerReport, sum_reports
+from edge.state.viewers.place_sums import PlaceSums, PlayerReport, sum_places
 from edge.state.viewers.refused import Refusal, RefusedViewers
-from edge.state.viewers.session_health import BUFFER_SEGMENTS, Goodput, Segment, SessionHealth, State
+from edge.state.viewers.session_health import BUFFER_SEGMENTS, TROUBLE, Goodput, Segment, SessionHealth, State
 from edge.state.viewers.slowdown import SessionSpeed, Slowdown, slowdowns, sum_slowdowns
 
 SURVEY_EVERY_S = 1.0
@@ -48,18 +48,12 @@ _WRONG_RANGE = 416
 class Survey(NamedTuple):
     """The viewers of one process at one moment."""
 
-    viewers: Mapping[tuple[str, str, State], float] = {}  # by zone, provider and state; empty if unknown
+    places: Mapping[ZoneIsp, PlaceSums] = {}  # zone and provider are empty if unknown
     refused: Mapping[str, int] = {}  # by reason
     overflowed: int = 0  # see `RefusedViewers`
     paths: Mapping[NetworkPath, PathStats] = {}  # of the viewers whose zone is known
     slowdowns: Mapping[str, Slowdown] = {}  # by provider
-    reports: Mapping[ZoneIsp, PlaceReports] = {}  # of the players that send CMCD
-    reports_read: int = 0  # since the start
-
-    def share(self, *states: State) -> float:
-        """Of the viewers in these states, 0 to 1."""
-        counted = sum(count for (_, _, state), count in self.viewers.items() if state in states)
-        return counted / sum(self.viewers.values()) if counted else 0
+    reports_read: int = 0  # of CMCD, since the start
 
 
 @dataclass(slots=True, eq=False)
@@ -68,9 +62,9 @@ class _Session:
 
     hashed: int
     place: ZoneIsp
-    health: SessionHealth
     goodput: Goodput
     speed: SessionSpeed
+    health: SessionHealth = field(default_factory=SessionHealth)
     report: PlayerReport | None = None
 
 
@@ -164,26 +158,28 @@ class HealthMeter:
         }
         scale = total / sum(active.values()) if active else 0.0
         states = {session: self._state(session.health, is_stuck, now) for session in active}
-        self._troubled = {session.hashed for session, state in states.items() if state.is_trouble}
-        counts = defaultdict[tuple[str, str, State], float](float)
-        reports = defaultdict[ZoneIsp, PlaceReports](PlaceReports)
-        for session, weight in active.items():
-            counts[*session.place, states[session]] += scale * weight
-            if session.report:
-                reports[session.place].add_player(session.report, session.goodput.network, scale * weight)
-        # Each path gets its number of viewers from these counts, and its quality from the samples.
+        self._troubled = {session.hashed for session, state in states.items() if state in TROUBLE}
+        places = sum_places(
+            (
+                session.place,
+                PlaceSums.of_session(
+                    states[session], session.report, session.goodput.network, scale * weight
+                ),
+            )
+            for session, weight in active.items()
+        )
+        # Each path gets its number of viewers from these sums, and its quality from the samples.
         by_place = [
-            (NetworkPath((zone, isp), ""), PathStats(viewers=count * self.viewers.share))
-            for (zone, isp, _), count in counts.items()
-            if zone
+            (NetworkPath(place, ""), PathStats(viewers=sums.count() * self.viewers.share))
+            for place, sums in places.items()
+            if place[0]
         ]
         return Survey(
-            dict(counts),
+            places,
             self._refused.by_reason(now),
             self._refused.overflowed,
             sum_paths((*by_place, *self._path_samples(states, now))),
             slowdowns((session.speed for session in active), now),
-            dict(reports),
             self._reports_read,
         )
 
@@ -214,10 +210,8 @@ class HealthMeter:
         zone, _, isp = self.locator.place(request) if request else self.locator.place_of_address(address)
         network = client_network(address)
         speed = SessionSpeed(isp, wider_network(network))
-        session = _Session(
-            self.viewers.hash_of(viewer), (zone, isp), SessionHealth(), Goodput(network, now), speed
-        )
-        self._sessions[viewer] = session
+        hashed = self.viewers.hash_of(viewer)
+        session = self._sessions[viewer] = _Session(hashed, (zone, isp), Goodput(network, now), speed)
         return session
 
     def _forget(self, now: float) -> None:
@@ -296,18 +290,14 @@ class HealthMeter:
 
 def add_surveys(surveys: list[Survey]) -> Survey:
     """The sums of several processes."""
-    viewers = dict[tuple[str, str, State], float]()
-    refused = Counter[str]()
-    for survey in surveys:
-        refused.update(survey.refused)
-        for key, count in survey.viewers.items():
-            viewers[key] = viewers.get(key, 0.0) + count
-    paths = sum_paths(item for survey in surveys for item in survey.paths.items())
-    by_provider = sum_slowdowns(item for survey in surveys for item in survey.slowdowns.items())
-    reports = sum_reports(item for survey in surveys for item in survey.reports.items())
-    overflowed = sum(survey.overflowed for survey in surveys)
-    reports_read = sum(survey.reports_read for survey in surveys)
-    return Survey(viewers, refused, overflowed, paths, by_provider, reports, reports_read)
+    return Survey(
+        sum_places(item for survey in surveys for item in survey.places.items()),
+        sum((Counter(survey.refused) for survey in surveys), Counter[str]()),
+        sum(survey.overflowed for survey in surveys),
+        sum_paths(item for survey in surveys for item in survey.paths.items()),
+        sum_slowdowns(item for survey in surveys for item in survey.slowdowns.items()),
+        sum(survey.reports_read for survey in surveys),
+    )
 
 
 @lru_cache(maxsize=4096)

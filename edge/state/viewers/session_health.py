@@ -46,10 +46,8 @@ class State(Enum):
     STUCK = "stuck"
     FAILED = "failed"
 
-    @property
-    def is_trouble(self) -> bool:
-        """Whether the viewer is likely to see no picture."""
-        return self in (State.LATE, State.STUCK, State.FAILED)
+
+TROUBLE = (State.LATE, State.STUCK, State.FAILED)  # the viewer is likely to see no picture
 
 
 class Segment(NamedTuple):

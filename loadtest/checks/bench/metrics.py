@@ -22,7 +22,8 @@ from edge.http_client import create_client
 from edge.metrics.collector import exposition
 from edge.model import HotSegment, Member, PlaceQuality, first_version
 from edge.state.places import ZoneIsp
-from edge.state.viewers.quality import PlaceReports, PlayerReport, quality_of
+from edge.state.viewers.place_sums import PlaceSums, PlayerReport, quality_of
+from edge.state.viewers.session_health import State
 from edge.wire.compress import default_compressor
 from edge.wire.errors import Drop
 from edge.wire.frame import SESSION_BYTES, Encryptor
@@ -149,12 +150,14 @@ def _count_viewers(node: Node, others: list[Member], rng: random.Random) -> None
     now = time.monotonic()
     for one in others:
         node.serving.routes.redirects[one.name] = rng.randrange(1, 10**7)
-    reports = dict[ZoneIsp, PlaceReports]()
+    reports = dict[ZoneIsp, PlaceSums]()
     for number in range(_VIEWERS):
         node.traffic.record(f"viewer-{number}", f"/live/v240/{number % 200}.m4s", 100_000, now)
         place = f"zone-{number % _ZONES}", _ISPS[number % len(_ISPS)]
-        reports.setdefault(place, PlaceReports()).add_player(PlayerReport(3000, 9000), "", 1)
-    node.serving.health.quality = quality_of(reports, ("", ""), 1, 1)
+        reports.setdefault(place, PlaceSums()).add(
+            PlaceSums.of_session(State.WELL, PlayerReport(3000, 9000), "", 1)
+        )
+    node.serving.health.quality = quality_of(reports, 1, 1)
     node.serving.quality.update(now)
 
 

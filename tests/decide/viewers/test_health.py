@@ -11,6 +11,7 @@ from edge.decide.viewers.quality import FRESH_S
 from edge.decide.viewers.vanished import VANISHED_FOR_S, VanishedViewers
 from edge.model import PLACES_TOLD, PlaceHealth, Status, ViewerHealth
 from edge.state.reports import Report
+from edge.state.viewers.place_sums import PlaceSums
 from edge.state.viewers.session_health import State
 
 GONE, LEFT = Status.UNREACHABLE, Status.LEFT
@@ -102,8 +103,13 @@ def test_viewers_who_leave_one_by_one_while_requests_fail_have_given_up():
 
 def test_small_and_further_places_count_in_the_zone_of_the_node():
     viewers = {("delhi", f"isp-{number}", State.WELL): 100.0 + number for number in range(20)}
-    viewers |= {("", "", State.LATE): 10, ("goa", "tiny", State.STUCK): 2, ("goa", "jio", State.FAILED): 9}
-    places = by_place(viewers, ("pune", ""), viewers_min=5)
+    viewers |= {
+        ("pune", "", State.LATE): 10,
+        ("goa", "tiny", State.STUCK): 2,
+        ("goa", "jio", State.FAILED): 9,
+    }
+    sums = {(zone, isp): PlaceSums({state: count}) for (zone, isp, state), count in viewers.items()}
+    places = by_place(sums, "pune", viewers_min=5)
     assert len(places) == PLACES_TOLD
     assert (places[0].zone, places[0].troubled) == (
         "pune",

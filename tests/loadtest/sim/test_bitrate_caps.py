@@ -1,7 +1,6 @@
 """Bitrate caps in a simulated cluster: how soon they are known and followed, and what viewers gain."""
 
 import random
-from collections import Counter
 from statistics import mean
 from typing import NamedTuple
 
@@ -10,7 +9,7 @@ import pytest
 from edge.decide.viewers.health import by_place
 from edge.decide.viewers.quality import CapAgreement, CapPolicy
 from edge.model import ViewerHealth
-from edge.state.viewers.quality import PlaceReports, PlayerReport, quality_of
+from edge.state.viewers.place_sums import PlaceSums, PlayerReport, quality_of, sum_places
 from edge.state.viewers.session_health import SessionHealth
 from loadtest.simulations.gossip.measure import ChangingLoads, joined_cluster, percentile
 
@@ -70,12 +69,15 @@ class Node:
         """Exchange statistics and caps, as a node does once a second."""
         node, now = self.host.node, self.host.local_time(self.world.now)
         place = (self.host.place.city, "")
-        states = Counter((*place, one.state(now, is_stream_stuck=False)) for one in self.sessions.values())
-        node.set_health(ViewerHealth(by_place(states, place, 5)), now)
-        reports = PlaceReports()
-        for session, report in self.reports.items():
-            reports.add_player(report, session, 1)
-        node.set_quality(self.caps.propose(quality_of({place: reports}, place, 5, 1), node.view(), now), now)
+        places = sum_places(
+            (
+                place,
+                PlaceSums.of_session(one.state(now, is_stream_stuck=False), self.reports.get(name), name, 1),
+            )
+            for name, one in self.sessions.items()
+        )
+        node.set_health(ViewerHealth(by_place(places, place[0], 5)), now)
+        node.set_quality(self.caps.propose(quality_of(places, 5, 1), node.view(), now), now)
         self.world.flush(self.host)
         self.caps.apply_agreed(node.view(), now)
         proposal = self.caps.proposals.get((ZONE, ""))

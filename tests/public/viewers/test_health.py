@@ -15,9 +15,9 @@ from edge.public.viewers.geo import Locator
 from edge.public.viewers.health import SESSIONS_MAX, HealthMeter
 from edge.state.viewers.active import Viewers
 from edge.state.viewers.counts import Sampling
-from edge.state.viewers.quality import quality_of
+from edge.state.viewers.place_sums import quality_of
 from edge.state.viewers.refused import PER_ADDRESS_MAX, REFUSED_FOR_S
-from edge.state.viewers.session_health import State
+from edge.state.viewers.session_health import TROUBLE, State
 
 PLAYLIST = "/live/v/a.m3u8"
 
@@ -90,8 +90,8 @@ class Process:
 
     def states(self, now):
         counts = Counter()
-        for (_, _, state), count in self.meter.survey(lambda _: self.is_stuck, now).viewers.items():
-            counts[state] += round(count)
+        for sums in self.meter.survey(lambda _: self.is_stuck, now).places.values():
+            counts.update({state: round(count) for state, count in sums.states.items()})
         return counts
 
     def play(self, requests):
@@ -191,7 +191,7 @@ def test_a_player_that_has_waited_a_minute_for_a_segment_is_still_late(second_at
     assert states == {state: 30}
     for number in range(3, 8):
         process.request(f"/live/v/{number}.ts", 64 + 2 * number)
-    assert not any(state.is_trouble for state in process.states(78))
+    assert not any(state in TROUBLE for state in process.states(78))
 
 
 @pytest.mark.parametrize(("took_s", "state"), [(2.5, State.WELL), (9, State.LATE)])
@@ -233,9 +233,9 @@ def test_the_sample_sees_a_provider_with_2_percent_of_the_viewers(tmp_path, audi
                     f"/live/v/{number}.ts", 2 * number, viewer=f"v{viewer}", address=address, cmcd=cmcd
                 )
             survey = process.meter.survey(lambda _: False, 2 * number + 0.5)
-        stalls = {place.isp: place.stalls for place in quality_of(survey.reports, ("", ""), 5, 1)}
+        stalls = {place.isp: place.stalls for place in quality_of(survey.places, 5, 1)}
         assert (stalls["bsnl"], stalls["jio"]) == (1000, 0)
-        estimates.append(survey.viewers["mumbai", "bsnl", State.LATE])
+        estimates.append(survey.places["mumbai", "bsnl"].count(State.LATE))
     assert mean(estimates) == pytest.approx(audience / 50, rel=0.3)
 
 

@@ -1,4 +1,4 @@
-"""What the players in the sample report about themselves with CMCD (CTA-5004), and its sums for each place.
+"""The sums of the sample for each place: how its viewers are, and what their players report with CMCD (CTA-5004).
 
 A place is a zone and a provider in it; the provider "" stands for the whole zone. Each player counts once, however
 often it reports.
@@ -13,6 +13,7 @@ from edge.model import PLACES_TOLD, PlaceQuality, Quality
 from edge.state.places import ZoneIsp
 from edge.state.reports import round_to_two_digits
 from edge.state.smoothing import smooth
+from edge.state.viewers.session_health import State
 
 _STALLS_TAU_S = 6.0  # some segments long, but shorter than the evaluation of a bitrate cap
 STALLED_ADDRESSES_MIN = 3  # one address may be the only one that reports, among many viewers
@@ -39,41 +40,54 @@ class PlayerReport:
 
 
 @dataclass(slots=True)
-class PlaceReports:
-    """Sums over players, each with the number of viewers for which it stands."""
+class PlaceSums:
+    """Sums over sessions, each with the number of viewers for which it stands."""
 
+    states: dict[State, float] = field(default_factory=dict)
+    # Of the players that report
     sessions: float = 0.0
     stalls: float = 0.0
     kbps: float = 0.0
     with_kbps: float = 0.0  # sessions whose bitrate is known
-    throughputs: defaultdict[int, float] = field(
-        default_factory=lambda: defaultdict(float)
-    )  # sessions by kbit/s
+    throughputs: dict[int, float] = field(default_factory=dict)  # sessions by kbit/s
     stalled: tuple[str, ...] = ()  # addresses, at most `STALLED_ADDRESSES_MIN`
 
-    def add_player(self, player: PlayerReport, address: str, weight: float) -> None:
-        """Count one."""
-        self.sessions += weight
-        self.stalls += weight * player.stalls
-        self.kbps += weight * player.kbps
-        self.with_kbps += weight * bool(player.kbps)
-        if player.throughput_kbps:
-            self.throughputs[round_to_two_digits(player.throughput_kbps)] += weight
-        if player.stalls >= _STALLED:
-            self._add_stalled([address])
+    @classmethod
+    def of_session(cls, state: State, player: PlayerReport | None, address: str, weight: float) -> PlaceSums:
+        """Those of one session."""
+        if player is None:
+            return cls({state: weight})
+        throughputs = {round_to_two_digits(player.throughput_kbps): weight} if player.throughput_kbps else {}
+        stalled = (address,) if player.stalls >= _STALLED else ()
+        with_kbps = weight if player.kbps else 0.0
+        return cls(
+            {state: weight},
+            weight,
+            weight * player.stalls,
+            weight * player.kbps,
+            with_kbps,
+            throughputs,
+            stalled,
+        )
 
-    def add(self, other: PlaceReports) -> None:
-        """Count those of another process or provider."""
+    def count(self, *states: State) -> float:
+        """The viewers in some states; without any, all viewers."""
+        return sum(self.states.get(state, 0.0) for state in states or self.states)
+
+    def add(self, other: PlaceSums) -> None:
+        """Add further sessions."""
+        for state, viewers in other.states.items():
+            self.states[state] = self.states.get(state, 0.0) + viewers
+        for kbps, sessions in other.throughputs.items():
+            self.throughputs[kbps] = self.throughputs.get(kbps, 0.0) + sessions
         self.sessions += other.sessions
         self.stalls += other.stalls
         self.kbps += other.kbps
         self.with_kbps += other.with_kbps
-        for kbps, sessions in other.throughputs.items():
-            self.throughputs[kbps] += sessions
-        self._add_stalled(other.stalled)
+        self.stalled = tuple(dict.fromkeys(self.stalled + other.stalled))[:STALLED_ADDRESSES_MIN]
 
     def summary(self, zone: str, isp: str, share: float) -> PlaceQuality:
-        """The means, rounded. `share` is for how much each viewer counts at this node."""
+        """The means of what players report, rounded. `share` is for how much each viewer counts at this node."""
         stalls = 1000 * self.stalls / self.sessions if len(self.stalled) == STALLED_ADDRESSES_MIN else 0
         return PlaceQuality(
             zone=zone,
@@ -85,35 +99,19 @@ class PlaceReports:
             elsewhere=round(1000 * (1 - share)),
         )
 
-    def _add_stalled(self, addresses: Iterable[str]) -> None:
-        self.stalled = tuple(dict.fromkeys((*self.stalled, *addresses)))[:STALLED_ADDRESSES_MIN]
 
-
-def sum_reports(parts: Iterable[tuple[ZoneIsp, PlaceReports]]) -> dict[ZoneIsp, PlaceReports]:
+def sum_places(parts: Iterable[tuple[ZoneIsp, PlaceSums]]) -> dict[ZoneIsp, PlaceSums]:
     """The sums for each place."""
-    sums = dict[ZoneIsp, PlaceReports]()
-    for place, reports in parts:
-        sums.setdefault(place, PlaceReports()).add(reports)
-    return sums
+    sums = defaultdict[ZoneIsp, PlaceSums](PlaceSums)
+    for place, part in parts:
+        sums[place].add(part)
+    return dict(sums)
 
 
-def quality_of(
-    reports: Mapping[ZoneIsp, PlaceReports], own: ZoneIsp, sessions_min: int, share: float
-) -> Quality:
-    """What a node gossips: the `PLACES_TOLD` places with most sessions, in order of zone and provider.
-
-    Args:
-        reports: by the place of the viewers.
-        own: the place of the node, for viewers whose place is unknown.
-        sessions_min: smaller places are left out, because they could reveal a single viewer's data.
-        share: see `PlaceReports.summary`.
-    """
-    own_zone, own_isp = own
-    sums = sum_reports(
-        ((zone or own_zone, provider), of_place)
-        for (zone, isp), of_place in reports.items()
-        for provider in dict.fromkeys(("", isp or own_isp))
-    )
+def quality_of(places: Mapping[ZoneIsp, PlaceSums], sessions_min: int, share: float) -> Quality:
+    """What players report at the largest places. One below `sessions_min` could reveal a viewer's data."""
+    of_zones = (((zone, ""), part) for (zone, _), part in places.items())
+    sums = {**places, **sum_places(of_zones)}
     large = [place for place in sorted(sums) if round(sums[place].sessions) >= sessions_min]
     large.sort(key=lambda place: -sums[place].sessions)
     return tuple(sums[place].summary(*place, share) for place in sorted(large[:PLACES_TOLD]))

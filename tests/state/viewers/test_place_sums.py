@@ -6,7 +6,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from edge.model import PLACES_TOLD, Quality
-from edge.state.viewers.quality import PlaceReports, PlayerReport, quality_of, sum_reports
+from edge.state.viewers.place_sums import PlaceSums, PlayerReport, quality_of, sum_places
+from edge.state.viewers.session_health import State
 
 
 def player(br=2400, mtp=5000, *, stalled=False):
@@ -16,12 +17,11 @@ def player(br=2400, mtp=5000, *, stalled=False):
 
 
 def quality(players, sessions_min=1, isp_of=lambda _: "", address_of=str):
-    """Each player is at a process of its own."""
-    parts = []
-    for number, one in enumerate(players):
-        parts.append((("mumbai", isp_of(number)), reports := PlaceReports()))
-        reports.add_player(one, address_of(number), 1)
-    return quality_of(sum_reports(parts), ("pune", ""), sessions_min, 1)
+    parts = (
+        (("mumbai", isp_of(number)), PlaceSums.of_session(State.WELL, one, address_of(number), 1))
+        for number, one in enumerate(players)
+    )
+    return quality_of(sum_places(parts), sessions_min, 1)
 
 
 def test_players_are_averaged_for_the_zone_and_for_the_provider():
