@@ -98,10 +98,7 @@ class Node:
     Each part gets what it needs when it is built. Where two parts need each other, the first gets a function that
     looks the second up. Such functions are called only while the node runs, when all parts exist.
 
-    Args:
-        config: all settings.
-        kubernetes: the platform of the node, if it runs in Kubernetes.
-        wall: seconds since 1970.
+    `wall` returns seconds since 1970.
 
     Raises:
         ConfigError: a file cannot be read, or an address cannot be bound.

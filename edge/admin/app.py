@@ -100,13 +100,7 @@ class AdminSources:
 
 
 class AdminApi:
-    """Request handlers of the admin port.
-
-    Args:
-        sources: the parts of the node to show and control.
-        authorizer: decides which requests are allowed.
-        page_origins: origins of other nodes' live pages, which may read this port (CORS).
-    """
+    """Request handlers of the admin port. Pages at `page_origins`, those of other nodes, may read it (CORS)."""
 
     def __init__(
         self, sources: AdminSources, authorizer: AdminAuthorizer, page_origins: tuple[str, ...]

@@ -51,11 +51,7 @@ class AdminCounters:
 
 
 class AdminAuthorizer:
-    """Decides which requests to the admin port are allowed.
-
-    Args:
-        config: the settings of the admin port.
-        clock: monotonic, in seconds.
+    """Decides which requests to the admin port are allowed. The `clock` is monotonic, in seconds.
 
     Raises:
         ConfigError: a file of tokens or certificates cannot be used.

@@ -22,11 +22,7 @@ _LOGGED_MAX = 5  # of each kind in a minute
 
 
 class EventHistory:
-    """The latest events, oldest first.
-
-    Args:
-        process: distinguishes event ids from those of an earlier process.
-    """
+    """The latest events, oldest first. `process` distinguishes their ids from those of an earlier process."""
 
     def __init__(self, process: str = "") -> None:
         self.process = process or f"{time.time_ns():x}"
@@ -72,10 +68,7 @@ class EventStream:
     `seen` event. Durable events have no such order: a client that reconnects receives all of them again, and
     recognises them by kind, key, time and origin.
 
-    Args:
-        history: events observed here.
-        events: durable events.
-        last_id: the client's `Last-Event-ID`; empty without one.
+    `last_id` is the client's `Last-Event-ID`; empty without one.
     """
 
     def __init__(self, history: EventHistory, events: DurableEvents, last_id: str) -> None:

@@ -20,14 +20,7 @@ Accept = Callable[[dict[str, Any]], dict[str, Any] | Awaitable[dict[str, Any]]]
 async def create_event_response(
     events: DurableEvents, accept: Accept, fields: dict[str, Any], status: int
 ) -> web.Response:
-    """Create an event, and respond once a restart of this node cannot undo it.
-
-    Args:
-        events: the node's durable events.
-        accept: creates the event.
-        fields: validated fields of the request.
-        status: of the response if the event was created.
-    """
+    """Let `accept` create an event of validated `fields`. Respond with `status` once a restart cannot undo it."""
     if fields.pop("majority", False) and (reason := events.minority_reason()):
         return web.Response(status=409, text=f"{reason}\n")
     try:

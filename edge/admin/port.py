@@ -19,11 +19,7 @@ _LINE_MAX_BYTES = 8190
 
 
 class _MalformedRequestFilter(logging.Filter):
-    """Counts malformed requests, for which aiohttp would log a traceback each.
-
-    Args:
-        on_refused: is called with the reason "malformed" and the client's address.
-    """
+    """Counts malformed requests, for which aiohttp would log a traceback each. `on_refused` gets reason and address."""
 
     def __init__(self, on_refused: OnRefused) -> None:
         super().__init__()
@@ -40,9 +36,6 @@ class _MalformedRequestFilter(logging.Filter):
 
 class AdminPort:
     """Everything of the admin port that exists before it answers requests.
-
-    Args:
-        config: the settings of the admin port.
 
     Raises:
         ConfigError: a file of tokens or certificates cannot be used.
@@ -66,13 +59,7 @@ class AdminPort:
     async def open(
         self, stack: AsyncExitStack, app: web.Application, sock: socket.socket, close_s: float
     ) -> Job:
-        """Prepare to serve requests.
-
-        Args:
-            stack: closes the port.
-            app: handles the requests.
-            sock: the listening socket.
-            close_s: time for requests in flight when the port closes.
+        """Prepare to serve requests. When `stack` closes the port, those in flight get `close_s`.
 
         Returns:
             The job that accepts connections. Cancel it before the stack closes the port.

@@ -23,11 +23,7 @@ Certificate = Mapping[str, Any]  # from `ssl.SSLSocket.getpeercert`
 
 
 class AdminTls:
-    """The certificates of one node's admin port.
-
-    Args:
-        config: names the files; without a certificate `server` is None.
-        files: reloads them when they change.
+    """The certificates of one node's admin port. Without one, `server` is None.
 
     Raises:
         ConfigError: a file cannot be used.
@@ -64,11 +60,9 @@ class AdminTls:
 
 
 def caller_of(certificate: Certificate, default_role: Role | None) -> Caller | None:
-    """The caller with this client certificate, whose organizational unit may name a role, e.g. `edge:purge`.
+    """The caller with this verified certificate, whose organizational unit may name a role, e.g. `edge:purge`.
 
-    Args:
-        certificate: verified.
-        default_role: for a certificate without such a unit; None: the certificate alone is not enough.
+    Without such a unit it has `default_role`. If that is None, the certificate alone is not enough.
     """
     fields = [pair for part in certificate.get("subject", ()) for pair in part]
     name = next((value for key, value in fields if key == "commonName"), "a certificate without a name")

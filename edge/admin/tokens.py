@@ -59,11 +59,7 @@ class Caller(NamedTuple):
 
 
 class Tokens:
-    """The tokens of one node.
-
-    Args:
-        config: names the files. Without any, no token is required.
-        files: reloads them when they change.
+    """The tokens of one node. Without any file of tokens, none is required.
 
     Raises:
         ConfigError: a file cannot be used.

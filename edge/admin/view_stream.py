@@ -51,11 +51,7 @@ class ViewFeed:
         return self._compressed
 
     def subscribe(self, accept_encoding: str) -> tuple[Callable[[], bytes], dict[str, str]]:
-        """For one client: a function that returns the next part of its stream, and response headers.
-
-        Args:
-            accept_encoding: the client's header of that name.
-        """
+        """For one client: a function that returns the next part of its stream, and response headers."""
         if not _ACCEPTS_GZIP.search(accept_encoding):
             return self.event, {}
         header = [_GZIP_HEADER]

@@ -151,13 +151,7 @@ def _service_table(data: dict[str, Any]) -> ServiceTable:
 
 
 def _values_in_service(table: ServiceTable, name: str, kind: str, value: str) -> list[str]:
-    """The URLs or prefixes that purge objects of one service only.
-
-    Args:
-        table: all services.
-        name: of the service.
-        kind: of the purge.
-        value: a path as viewers use it.
+    """The URLs or prefixes that purge objects of the service `name` only. `value` is a path as viewers use it.
 
     Raises:
         ConfigError: there is no such service, or it does not have the path.

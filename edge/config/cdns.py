@@ -186,10 +186,7 @@ def cdn_fields() -> list[FieldType]:
 def parse_cdns(text: str, where: str, services: frozenset[str] = frozenset()) -> tuple[Cdn, ...]:
     """The CDNs in the text of a TOML file, which is named `where`. Its other tables are ignored.
 
-    Args:
-        text: of the file.
-        where: its name, for errors.
-        services: names of the services in the same file.
+    `services` are the names of the services in the same file.
 
     Raises:
         ConfigError: the text is not TOML, or a CDN is invalid. The message has the line.

@@ -34,10 +34,7 @@ Rules = Mapping[str, Requirement | None]  # by path prefix without scope, the lo
 class GuardedPaths(ABC):
     """The requirements of one kind for all paths.
 
-    Args:
-        table: the services as configured.
-        required_prefixes: are guarded in all services.
-        origins: those of section cache.
+    `required_prefixes` are guarded in all services. `table` is as configured, and `origins` are those of section cache.
     """
 
     _OPENING: ClassVar[str]  # the setting that opens a service explicitly

@@ -106,13 +106,9 @@ class Responder:
     def respond(
         self, data: bytes, resolver: bytes, *, is_tcp: bool = False, is_limited: bool = False
     ) -> bytes:
-        """The response to any bytes; empty if they get none.
+        """The response to any bytes from the address `resolver`; empty if they get none.
 
-        Args:
-            data: the message.
-            resolver: the address of its sender.
-            is_tcp: whether the response may have any size.
-            is_limited: whether the sender is above its rate. Then the response is no larger than the query.
+        By TCP it may have any size. If the sender `is_limited`, that is above its rate, it is no larger than the query.
         """
         query = wire.parse_query(data)
         if query is None:

@@ -32,12 +32,7 @@ _ACTIVE_S = 30.0  # after its last datagram here, a missing member still gets re
 
 
 class Backup:
-    """Exchanges durable events and loads with members that are out of reach on the main network.
-
-    Args:
-        publisher: applies received loads and events.
-        partitions: knows the current partition.
-    """
+    """Exchanges durable events and loads with members that are out of reach on the main network."""
 
     def __init__(self, core: Core, publisher: Publisher, partitions: PartitionDetector, now: float) -> None:
         self._core = core

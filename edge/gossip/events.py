@@ -30,9 +30,7 @@ class EventRejectedError(Exception):
 class Events:
     """Creates, receives and acknowledges the durable events of one node.
 
-    Args:
-        log: stores the events.
-        on_new: called with each new event, whether it was created here, and the time.
+    `on_new` is called with each new event, whether it was created here, and the time.
     """
 
     def __init__(

@@ -36,14 +36,7 @@ _ADDRESSES_MAX = 256
 
 
 class Keys:
-    """The key ring of one node, and the key ids of the other members.
-
-    Args:
-        identity: this node, with the keys it starts with.
-        members: the member table.
-        timers: to continue a change later.
-        emit: reports changes to users.
-    """
+    """The key ring of one node, and the key ids of the other members."""
 
     def __init__(self, identity: Identity, members: MemberTable, timers: Timers, emit: Emit) -> None:
         compressor = default_compressor()
@@ -121,11 +114,8 @@ class Keys:
     def rotate_to(self, ring: KeyRing, now: float, forced: Sequence[int] = ()) -> None:
         """Change to the keys of `ring` as soon as that is safe. Its first key becomes the primary one.
 
-        Args:
-            ring: the new keys.
-            now: the time.
-            forced: ids of keys that become primary even if members lack them, or are removed even if an unreachable
-                member needs them.
+        Keys whose ids are in `forced` become primary even if members lack them, or are removed even if an unreachable
+        member needs them.
 
         Raises:
             ConfigError: together with the old keys there are too many, or two keys have the same id.

@@ -32,11 +32,7 @@ class NameDisputes:
     def handles(self, member: Member, source: Address | None, now: float, *, started: bool) -> bool:
         """Check a record with this node's name if another process at another address may have it.
 
-        Args:
-            member: the record.
-            source: its sender.
-            now: the time.
-            started: whether this node has been a member for some time.
+        `source` is the record's sender, and `started` whether this node has been a member for some time.
         """
         me = self.core.me
         if member.address == me.address:

@@ -83,16 +83,10 @@ _OF_OTHERS = (Drop.UNKNOWN_KEY, Drop.AUTHENTICATION)  # datagrams that may come 
 
 
 class GossipNode:
-    """One member of the cluster.
+    """One member of the cluster. `rng` is its only source of randomness.
 
     Where two of its parts need each other, the first gets a function that looks the second up. The parts set timers
     and draw random numbers when they are built, so their order decides the course of a simulation.
-
-    Args:
-        identity: this node's record, its cluster and its keys.
-        config: settings of the gossip.
-        rng: the only source of randomness.
-        now: the time.
 
     Raises:
         ConfigError: this node's record does not fit into a datagram.

@@ -54,11 +54,7 @@ class _Round:
 
 
 class PurgeSync:
-    """Receives and answers all messages about purges.
-
-    Args:
-        purges: of this node.
-    """
+    """Receives and answers all messages about purges."""
 
     def __init__(self, core: Core, purges: Purges, now: float) -> None:
         self._core = core

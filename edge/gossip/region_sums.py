@@ -17,11 +17,7 @@ _EXPIRES_S = 60.0  # sums of a former reporter
 
 
 class RegionSums:
-    """The latest sums of each region.
-
-    Args:
-        versions: of this node's reports.
-    """
+    """The latest sums of each region. `versions` are those of this node's reports."""
 
     def __init__(self, core: Core, versions: VersionClock, now: float) -> None:
         self._core = core

@@ -309,9 +309,7 @@ class ArrivingBody(Body):
 class OpenEndedBody(Body):
     """A body without a length that may be huge or endless. A reader that is left behind goes on with its own copy.
 
-    Args:
-        shared: the body of the fill.
-        fetch_alone: requests another one.
+    It reads the `shared` body of the fill, and requests its own with `fetch_alone`.
     """
 
     def __init__(self, shared: ArrivingBody, fetch_alone: Callable[[], Awaitable[Body]]) -> None:

@@ -25,11 +25,8 @@ def without_secrets(url: str) -> str:
 def target_inside(services: ServiceIndex, url: str, field: str, proxy_prefixes: Iterable[str] = ()) -> str:
     """The normal path inside the cluster, and the query, without all that belongs to one session.
 
-    Args:
-        services: the current ones.
-        url: whole, or a path with or without a query.
-        field: names the URL in errors.
-        proxy_prefixes: that proxies remove from the paths of viewers.
+    `url` is whole, or a path with or without a query; `field` names it in errors. `proxy_prefixes` are what proxies
+    remove from the paths of viewers.
 
     Raises:
         ConfigError: no object can have this URL.

@@ -10,9 +10,7 @@ from edge.state.view import ClusterView
 class NodeUrls:
     """Scheme and host of all nodes and zone addresses in normal form, each with its path prefixes; "" for one without.
 
-    Args:
-        view: the current state of the cluster.
-        others: URLs that lead to any node.
+    `others` are URLs that lead to any node.
     """
 
     def __init__(self, view: Callable[[], ClusterView], *others: str) -> None:

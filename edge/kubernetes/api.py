@@ -41,12 +41,7 @@ _REQUEST_ERRORS = (ClientError, OSError, ConfigException, OpenApiException)  # O
 
 
 class Api:
-    """The requests that a pod sends. If one fails, it raises `ApiError`.
-
-    Args:
-        client: with credentials and connections.
-        namespace: of all resources except Kubernetes nodes.
-    """
+    """The requests that a pod sends, in one namespace except for nodes. If one fails, it raises `ApiError`."""
 
     def __init__(self, client: ApiClient, namespace: str) -> None:
         self._core = CoreV1Api(client)

@@ -55,10 +55,7 @@ class EventWriter:
     def write(self, reason: str, message: str, type: EventType = "Normal") -> None:
         """Queue an Event. If the queue is full, the oldest one is dropped.
 
-        Args:
-            reason: a word in UpperCamelCase.
-            message: a sentence.
-            type: "Warning" if an operator should look at it.
+        `reason` is a word in UpperCamelCase, and `message` a sentence. A "Warning" is for an operator to look at.
         """
         if self._queue.full():
             self._queue.get_nowait()

@@ -18,12 +18,9 @@ BOTH_MAX_BYTES = 960 << 10  # a ConfigMap holds 1 MiB
 
 
 class ContentError(Exception):
-    """The content cannot be used. This error is handled within the package.
+    """The content of a `key` of the ConfigMap cannot be used. This error is handled within the package.
 
-    Args:
-        key: of the ConfigMap.
-        message: what is wrong.
-        is_newer: whether a later version wrote it; otherwise it is damaged.
+    If it `is_newer`, a later version wrote it; otherwise it is damaged.
     """
 
     def __init__(self, key: str, message: str, *, is_newer: bool = False) -> None:

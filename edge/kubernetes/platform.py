@@ -53,13 +53,7 @@ class AttachedNode:
 
 
 class Kubernetes:
-    """Discovery, Events and saved orders for one pod.
-
-    Args:
-        api: the API server.
-        config: the settings, with `namespace` and `pod`.
-        host: the numeric address of this pod.
-    """
+    """Discovery, Events and saved orders for one pod. `host` is its numeric address."""
 
     def __init__(self, api: Api, config: KubernetesConfig, host: str) -> None:
         self._api = api

@@ -13,9 +13,7 @@ _TEXT_MAX = 300  # characters of a response that an error message contains
 class ApiError(Exception):
     """A request to the API server failed. This error is handled within the package.
 
-    Args:
-        status: HTTP status, or the code of a Status object; 0 if there was no valid response.
-        message: from the API server, or of the network error.
+    `status` is the HTTP status, or the code of a Status object; 0 if there was no valid response.
     """
 
     def __init__(self, status: int, message: str) -> None:

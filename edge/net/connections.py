@@ -76,10 +76,7 @@ class ConnectionLimiter:
     ) -> None:
         """Accept connections until cancelled; then close the socket and abort unfinished handshakes.
 
-        Args:
-            sock: the listening socket.
-            create_http: creates the HTTP protocol of a connection.
-            proxied: another one, whose connections begin with a header of the PROXY protocol.
+        `proxied` is a second listening socket, whose connections begin with a header of the PROXY protocol.
         """
         listeners = {
             opened: partial(self._add, create_http=create_http, has_header=opened is proxied)

@@ -19,12 +19,7 @@ Version = tuple[tuple[int, ...], ...]
 
 
 class WatchedFiles:
-    """Files that are read together.
-
-    Args:
-        names: paths of the files.
-        read: reads all of them.
-    """
+    """Files that one call of `read` reads together."""
 
     def __init__(self, names: Sequence[str], read: Callable[[], None]) -> None:
         self.names = tuple(names)
@@ -52,8 +47,8 @@ class WatchedFiles:
 class FileWatcher:
     """Reads groups of files again when they change.
 
-    Args:
-        retry: read rejected files again at each check, because they name other files, which may be right by then.
+    With `retry`, it reads rejected files again at each check, because they name other files, which may be right by
+    then.
     """
 
     def __init__(self, retry: bool = False) -> None:
@@ -77,10 +72,8 @@ class FileWatcher:
     def add(self, names: Sequence[str], read: Callable[[], None], *, must_exist: bool = True) -> WatchedFiles:
         """Read files now, and again whenever one of them changes.
 
-        Args:
-            names: paths of the files; empty ones are left out.
-            read: reads all of them; not called if there are none.
-            must_exist: False: files that cannot be used are no error, and are read again when they change.
+        Empty names are left out, and `read` is not called if none remains. Without `must_exist`, files that cannot be
+        used are no error, and are read again when they change.
 
         Raises:
             ConfigError: the files cannot be used.

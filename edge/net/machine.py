@@ -27,12 +27,7 @@ def allow_open_files() -> None:
 
 
 def cores_limit(root: Path = _ROOT, pid: int = 0) -> float:
-    """The cores that a process may run on, or the lowest quota of its control groups if that is less.
-
-    Args:
-        root: of the file system.
-        pid: of the process; 0: this one.
-    """
+    """The cores that a process (0: this one) may run on, or the lowest quota of its control groups if that is less."""
     cores = float(len(os.sched_getaffinity(pid)))
     for group, is_unified in _groups(root, pid, "cpu"):
         names = ("cpu.max",) if is_unified else ("cpu.cfs_quota_us", "cpu.cfs_period_us")
@@ -47,11 +42,7 @@ def quota_cores(text: str) -> float:
 
 
 def memory_limit_bytes(root: Path = _ROOT) -> int:
-    """The lowest limit of the control groups that this process is in, or the memory of the machine if that is less.
-
-    Args:
-        root: of the file system.
-    """
+    """The lowest limit of the control groups that this process is in, or the memory of the machine if that is less."""
     limit = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     for group, is_unified in _groups(root, 0, "memory"):
         text = _read(group / ("memory.max" if is_unified else "memory.limit_in_bytes"))
@@ -61,11 +52,7 @@ def memory_limit_bytes(root: Path = _ROOT) -> int:
 
 
 def interface_kbps(root: Path = _ROOT) -> int:
-    """The speed of all network cards that are up; 0 if one states none, or there is none, as in most containers.
-
-    Args:
-        root: of the file system.
-    """
+    """The speed of all network cards that are up; 0 if one states none, or there is none, as in most containers."""
     cards = (device.parent for device in root.glob("sys/class/net/*/device"))
     speeds_mbps = [_read(card / "speed") for card in cards if _read(card / "operstate") != "down"]
     return 1000 * sum(map(int, speeds_mbps)) if all(map(str.isdecimal, speeds_mbps)) else 0

@@ -14,8 +14,7 @@ from edge.model import Address, Member
 class NearAddresses:
     """Translates between the addresses in member records and the pods' own addresses.
 
-    Args:
-        member_at: returns the member with a gossip address, if there is one. Its admin URL tells which pod it is.
+    `member_at` returns the member with a gossip address, if there is one. Its admin URL tells which pod it is.
     """
 
     def __init__(self, member_at: Callable[[Address], Member | None]) -> None:

@@ -17,12 +17,7 @@ Clock = Callable[[], float]
 
 
 class WriteLimits:
-    """Limits the write requests of each caller, and of all callers together.
-
-    Args:
-        config: the rates.
-        clock: seconds, monotonic.
-    """
+    """Limits the write requests of each caller, and of all callers together. The `clock` is monotonic, in seconds."""
 
     def __init__(self, config: AdminConfig, clock: Clock) -> None:
         self._rate = config.writes_per_s
@@ -46,9 +41,7 @@ class WriteLimits:
 class ThrottledLogger:
     """Logs at most one warning per subject in `SELDOM_S`, with the number of those left out since the last one.
 
-    Args:
-        log: receives the warnings.
-        clock: seconds, monotonic.
+    The `clock` is monotonic, in seconds.
     """
 
     def __init__(self, log: logging.Logger, clock: Clock) -> None:

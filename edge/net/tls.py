@@ -35,11 +35,7 @@ class ServerCertificate(NamedTuple):
 
 
 class PublicTls:
-    """The certificates of one node.
-
-    Args:
-        config: names the files; without a certificate `server` is None.
-        peers: how other nodes are verified; updated when the CA file changes.
+    """The certificates of one node. Without one, `server` is None. A new CA file updates `peers`.
 
     Raises:
         ConfigError: a file cannot be used.

@@ -60,11 +60,7 @@ _lines_decoder = msgspec.json.Decoder(list[LogLine])
 
 
 class AccessLog:
-    """Follows one log.
-
-    Args:
-        path: of the log.
-    """
+    """Follows one log."""
 
     def __init__(self, path: Path) -> None:
         self._path = path

@@ -16,13 +16,7 @@ _REMOVED_AT_ONCE = 500
 
 
 class AllowedAddresses:
-    """The files of one worker.
-
-    Args:
-        folder: has a subfolder for them.
-        worker: its number.
-        viewers: how many it may have.
-    """
+    """The files of the worker with this number, for at most so many `viewers`."""
 
     def __init__(self, folder: SharedFolder, worker: int, viewers: int) -> None:
         self._folder = folder.allowed / f"worker-{worker}"

@@ -96,10 +96,8 @@ def read_header(path: Path) -> CacheFileHeader | None:
 def mark_stale(path: Path, now: float, while_updating: bool = True) -> bool:
     """Make a cache file stale in place: nginx reads the header for each request.
 
-    Args:
-        path: of the file; it need not exist.
-        now: seconds since 1970.
-        while_updating: if False, nginx serves the file only if it cannot get a newer one.
+    The file need not exist. `now` is in seconds since 1970. Without `while_updating`, nginx serves the file only if it
+    cannot get a newer one.
 
     Returns:
         False if the file has an unknown version, and was not changed.

@@ -82,13 +82,9 @@ def read_response_ids(folder: SharedFolder, names: Collection[str]) -> dict[str,
 def purge_files(
     folder: SharedFolder, names: Sequence[str], stale_from: float | None, while_updating: bool = True
 ) -> PurgeResult:
-    """Remove files, or make them stale.
+    """Remove files, or make them stale from `stale_from`, in seconds since 1970. They need not exist.
 
-    Args:
-        folder: has the files.
-        names: of the files; they need not exist.
-        stale_from: seconds since 1970; None removes the files. Files of an unknown version are always removed.
-        while_updating: see `mark_stale`.
+    Files of an unknown version are always removed. For `while_updating`, see `mark_stale`.
     """
     failed = []
     error = ""

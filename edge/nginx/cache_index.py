@@ -39,11 +39,7 @@ class PurgeMatches(NamedTuple):
 
 
 class NginxCacheIndex(IndexedStore[CacheEntry]):
-    """The entries, by the node's cache keys.
-
-    Args:
-        objects_max: how many objects nginx may store.
-    """
+    """The entries, by the node's cache keys. nginx may store `objects_max` objects."""
 
     def __init__(self, objects_max: int) -> None:
         super().__init__(_BYTES_MAX, _ENTRIES_PER_OBJECT * objects_max)

@@ -19,11 +19,7 @@ _MESSAGE = re.compile(r"\] \d+#\d+: (?:\*\d+ )?(.*?)(?:, client: |$)", re.DOTALL
 
 
 class ErrorLog:
-    """Receives the errors.
-
-    Args:
-        folder: gets the socket.
-    """
+    """Receives the errors at a socket in the shared folder."""
 
     def __init__(self, folder: SharedFolder) -> None:
         self._folder = folder

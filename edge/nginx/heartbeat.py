@@ -22,12 +22,7 @@ _SAFE_URL = re.compile(r"https?://[A-Za-z0-9._:\[\]-]+(/[A-Za-z0-9._~/-]*)?")
 
 
 class Heartbeat:
-    """Writes the file.
-
-    Args:
-        folder: that nginx and this process share.
-        other_node: the URL of another node for this node's viewers; empty if there is none.
-    """
+    """Writes the file. `other_node` gives the URL of another node for this node's viewers; empty if there is none."""
 
     def __init__(self, folder: SharedFolder, other_node: Callable[[], str]) -> None:
         self._path = folder.root / "heartbeat"

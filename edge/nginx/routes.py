@@ -20,12 +20,7 @@ _STORED_MAX_S = 10.0  # nothing of this stays in nginx's cache for longer
 
 
 class RouteCache:
-    """Sends steering manifests and redirects to nginx.
-
-    Args:
-        cache: state of nginx's cache.
-        purge: starts a purge of nginx's cache.
-    """
+    """Sends steering manifests and redirects to nginx."""
 
     def __init__(self, cache: NginxCacheState, purge: Callable[[Purge], int]) -> None:
         self._cache = cache

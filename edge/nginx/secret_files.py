@@ -22,11 +22,7 @@ from edge.nginx.shared_folder import SharedFolder
 
 
 class CertificateFiles:
-    """Writes the copies.
-
-    Args:
-        folder: has a subfolder for them.
-    """
+    """Writes the copies to a subfolder of the shared folder."""
 
     def __init__(self, folder: SharedFolder) -> None:
         self._folder = folder

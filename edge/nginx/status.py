@@ -34,11 +34,7 @@ def digest_of_prefixes(config: Config) -> str:
 
 
 class StubStatus:
-    """The latest status of nginx.
-
-    Args:
-        config: the settings of the node.
-    """
+    """The latest status of nginx."""
 
     def __init__(self, config: Config) -> None:
         self._url = f"http://{config.nginx.status_bind}{protocol.STATUS_PATH}"

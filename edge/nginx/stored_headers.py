@@ -15,13 +15,7 @@ ByPrefix = dict[str, tuple[str, ...]]  # of paths inside the cluster
 
 
 class StoredHeaders:
-    """Knows which headers nginx's objects have, also those from before this process started.
-
-    Args:
-        folder: has a file that lists them.
-        purger: of nginx's cache.
-        table: returns the current services.
-    """
+    """Knows which headers nginx's objects have, also those from before this process started. A file lists them."""
 
     def __init__(self, folder: SharedFolder, purger: Purger, table: Callable[[], ServiceTable]) -> None:
         self._path = folder.response_headers

@@ -20,12 +20,7 @@ _HYSTERESIS = 0.02  # share of the volume that must become free before nginx sto
 
 
 class WriteLimiter:
-    """Decides by size whether nginx may store a response.
-
-    Args:
-        config: has the limits.
-        clock: seconds, monotonic.
-    """
+    """Decides by size whether nginx may store a response. The `clock` is monotonic, in seconds."""
 
     def __init__(self, config: NginxConfig, clock: Callable[[], float]) -> None:
         self._max_bytes = config.max_bytes
@@ -54,9 +49,7 @@ class WriteLimiter:
     def reason_not_stored(self, size_bytes: int, *, urgent: bool = False) -> str:
         """Why nginx must not store a response: `FULL` or `RATE_LIMITED`. If it may, return "" and count the bytes.
 
-        Args:
-            size_bytes: of the response, as far as it is known.
-            urgent: ignore the rate limit. The bytes count, so that others wait longer.
+        An `urgent` response ignores the rate limit. Its bytes count, so that others wait longer.
         """
         if self.is_volume_full or size_bytes > self._free_bytes:
             self.is_volume_full = True

@@ -442,11 +442,9 @@ IN_FLIGHT_MIN_BYTES = 32 * 1024 * 1024
 
 
 def in_flight_bytes(cache: CacheConfig, limit_bytes: int) -> int:
-    """The limit for bodies that are not stored. The other half is for the process and its connections.
+    """The limit for bodies that are not stored, if the process may use `limit_bytes` of memory.
 
-    Args:
-        cache: settings.
-        limit_bytes: memory that the process may use.
+    They get half of what the cache leaves. The other half is for the process and its connections.
     """
     if cache.in_flight_bytes:
         return cache.in_flight_bytes

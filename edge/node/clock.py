@@ -11,11 +11,7 @@ _STEP_MIN_S = 0.5  # smaller differences come from pauses between the readings o
 
 
 class SystemClock:
-    """Unix time that runs with the monotonic clock, and follows steps of the machine's.
-
-    Args:
-        wall: reads the machine's clock, seconds since 1970.
-    """
+    """Seconds since 1970 that run with the monotonic clock, and follow steps of the machine's clock `wall`."""
 
     def __init__(self, wall: Callable[[], float]) -> None:
         self._wall = wall

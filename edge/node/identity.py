@@ -28,12 +28,7 @@ _HINT = "create one with `edge keygen --identity FILE`, or name a file that does
 
 
 def create_identity(config: Config, member: Member, wall_offset_s: float) -> Identity:
-    """Read or create everything that identifies this node.
-
-    Args:
-        config: all settings of the node.
-        member: the node's record.
-        wall_offset_s: seconds since 1970 minus the monotonic clock.
+    """Read or create everything that identifies this node. `wall_offset_s` is Unix time minus monotonic time.
 
     Raises:
         ConfigError: a key file cannot be read or created.

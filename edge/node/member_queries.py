@@ -37,13 +37,7 @@ Handler = Callable[[str], Awaitable[object]]  # from the argument of a question 
 
 
 class MemberQueries:
-    """Asks other members, and answers them.
-
-    Args:
-        view: the current state of the cluster.
-        auth: has the cluster's keys.
-        tls: how the certificates of other nodes are verified.
-    """
+    """Asks other members, and answers them."""
 
     def __init__(self, view: Callable[[], ClusterView], auth: PeerAuth, tls: ClientTls) -> None:
         self._view = view

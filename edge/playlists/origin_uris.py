@@ -48,9 +48,7 @@ class OriginUris:
     def playlist(self, body: bytes, folder: bytes = b"") -> bytes:
         """A playlist for viewers; other bodies stay as they are.
 
-        Args:
-            body: of the origin's response.
-            folder: path at the origin that relative URIs begin at, if it has redirected the request to another folder.
+        If the origin has redirected the request to another folder, `folder` is the path that relative URIs begin at.
         """
         if (form := format_of(body)) is None:
             return body

@@ -56,10 +56,7 @@ class _CannotSteerError(ValueError):
 def add_hls_steering(body: bytes, path: str, steering: SteeringInfo) -> bytes | None:
     """A multivariant playlist with steering added. Lines with unknown tags stay.
 
-    Args:
-        body: the playlist.
-        path: its raw path, the same on every node.
-        steering: the steering server and the pathways.
+    `path` is its raw path, the same on every node.
 
     Returns:
         None if this is not a multivariant playlist, is malformed, names hosts or pathways itself, or has redundant

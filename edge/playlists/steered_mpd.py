@@ -102,13 +102,9 @@ class _Layout:
 def add_mpd_steering(
     body: bytes, path: str, steering: SteeringInfo, reload_uris: tuple[str, ...]
 ) -> bytes | None:
-    """An MPD with steering added.
+    """An MPD with steering added. `path` is its raw path, the same on every node.
 
-    Args:
-        body: the MPD.
-        path: its raw path, the same on every node.
-        steering: the steering server and the service locations.
-        reload_uris: where players request updates of a live MPD, unless it has a Location itself.
+    Players request updates of a live MPD at `reload_uris`, unless it has a Location itself.
 
     Returns:
         None if this is not an MPD, is malformed, names hosts or service locations itself, or has alternative BaseURLs.

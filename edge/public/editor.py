@@ -39,12 +39,7 @@ CAPPED = "capped"
 
 
 class Editor:
-    """Removes capped bitrates, and adds steering, the viewer's node and token, and the path prefix of a proxy.
-
-    Args:
-        member: this node.
-        node_urls: of all nodes.
-    """
+    """Removes capped bitrates, and adds steering, the viewer's node and token, and the path prefix of a proxy."""
 
     def __init__(
         self,
@@ -92,11 +87,8 @@ class Editor:
     ) -> None:
         """Change a response of the cache in place.
 
-        Args:
-            request: the viewer's.
-            response: for it.
-            token: that of the request, if its path needs one.
-            admission: empty unless the response begins a session.
+        `token` is that of the request, if its path needs one. `admission` is empty unless the response begins a
+        session.
         """
         stored = response.stored
         original = response.body

@@ -5,11 +5,7 @@ from collections.abc import Iterator
 
 
 class Histogram:
-    """Counts values by bucket: one bucket for each bound, and one for values above all bounds.
-
-    Args:
-        bounds: inclusive upper bounds of the buckets, ascending.
-    """
+    """Counts values by bucket: one for each of the ascending, inclusive upper `bounds`, and one for the rest."""
 
     __slots__ = ("bounds", "counts", "total")
 

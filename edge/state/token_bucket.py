@@ -2,13 +2,7 @@
 
 
 class TokenBucket:
-    """Tokens that come in at a steady rate, up to a maximum. It is full at first.
-
-    Args:
-        rate: tokens a second.
-        burst: tokens it can hold.
-        now: seconds, monotonic.
-    """
+    """Tokens that come in at `rate` a second, up to `burst`. It is full at first. Times are monotonic seconds."""
 
     __slots__ = ("_at", "_tokens", "burst", "rate")
 

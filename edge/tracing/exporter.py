@@ -106,11 +106,7 @@ class _IdGenerator(RandomIdGenerator):
 
 
 class SpanSender:
-    """Creates and sends spans.
-
-    Args:
-        config: the node's settings.
-    """
+    """Creates and sends spans."""
 
     def __init__(self, config: Config) -> None:
         node = config.node

@@ -40,11 +40,7 @@ _W3C = TraceContextTextMapPropagator()  # without baggage, which could contain d
 
 
 class Tracing(Observer):
-    """Observes a node with OpenTelemetry.
-
-    Args:
-        config: the node's settings.
-    """
+    """Observes a node with OpenTelemetry."""
 
     def __init__(self, config: Config) -> None:
         self._config = config

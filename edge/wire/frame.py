@@ -76,9 +76,7 @@ class Encryptor:
     def encrypt(self, payload: bytes, recipient: Recipient = "") -> bytes:
         """Return a frame, at most `OVERHEAD_BYTES` larger than the payload.
 
-        Args:
-            payload: at most `INFLATED_MAX_BYTES`.
-            recipient: its address or name, "" if unknown.
+        The payload has at most `INFLATED_MAX_BYTES`. `recipient` is an address or a name; "" if it is unknown.
         """
         key = self._select_key(recipient) if self._select_key else self._primary
         assert len(payload) <= INFLATED_MAX_BYTES

@@ -71,11 +71,7 @@ def parse_command(name: str, body: str) -> KeyCommand | None:
 def create_install(key: bytes, ring: KeyRing, cluster: str, nonce: bytes) -> KeyCommand:
     """Return the command to add `key`, encrypted with the first key of the ring.
 
-    Args:
-        key: the new key.
-        ring: the current keys of all members.
-        cluster: the cluster's id.
-        nonce: `NONCE_BYTES` random bytes.
+    `ring` has the current keys of all members, and `nonce` is `NONCE_BYTES` random bytes.
     """
     new = key_id(key)
     encrypted = _cipher(ring.keys[0], cluster).encrypt(nonce, key, _associated_data(new, cluster))

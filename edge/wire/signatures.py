@@ -22,12 +22,7 @@ _encode = msgspec.json.Encoder(order="deterministic").encode
 
 
 class Signer:
-    """Signs the member record of one node.
-
-    Args:
-        secret: the private key, 32 bytes.
-        cluster: the cluster's id. A signature is valid in one cluster only.
-    """
+    """Signs the member record of one node with a private key of 32 bytes. A signature is valid in one cluster only."""
 
     def __init__(self, secret: bytes, cluster: str) -> None:
         self._private = Ed25519PrivateKey.from_private_bytes(secret)

@@ -13,13 +13,7 @@ _ORIGIN_TIMEOUT_S = 0.3  # if a stale object can be served instead
 
 
 class Remedies:
-    """What one cache knows of its origins' troubles, and what it does about them. At first it does nothing.
-
-    Args:
-        config: thresholds.
-        live: what playlists say of segments.
-        streams: say to which stream an object belongs.
-    """
+    """What one cache knows of its origins' troubles, and what it does about them. At first it does nothing."""
 
     def __init__(self, config: MonsoonConfig, live: Playlists, streams: Streams) -> None:
         self._streams = streams

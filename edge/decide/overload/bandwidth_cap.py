@@ -56,9 +56,7 @@ class LinkUse(NamedTuple):
 class BandwidthCap:
     """The cap of one node. Times are monotonic seconds.
 
-    Args:
-        config: thresholds.
-        bandwidth_kbps: of the node; 0: unknown, so that `node.capacity` stands for it. Without both, there is no cap.
+    If the node's `bandwidth_kbps` is 0 (unknown), `node.capacity` stands for it. Without both, there is no cap.
     """
 
     def __init__(self, config: MonsoonConfig, bandwidth_kbps: int) -> None:

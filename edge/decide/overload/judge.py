@@ -72,9 +72,7 @@ class Capacity(NamedTuple):
 class Judge:
     """Judges one node. Times are monotonic seconds.
 
-    Args:
-        config: of the node.
-        estimate: how many viewers its machine is likely to serve. It counts only if `node.capacity` is not set.
+    `estimate` is how many viewers its machine is likely to serve. It counts only if `node.capacity` is not set.
     """
 
     def __init__(self, config: Config, estimate: int) -> None:
@@ -111,12 +109,8 @@ class Judge:
     ) -> Load:
         """Update the capacities, and return the load report for the cluster.
 
-        Args:
-            served: what the node serves now.
-            lag_s: of its event loop.
-            level: of monsoon mode.
-            is_failing: whether its fills fail.
-            is_draining: whether it must get no viewers, however it is doing.
+        `lag_s` is that of the event loop, and `level` that of monsoon mode. `is_failing` says that fills fail. A node
+        that `is_draining` must get no viewers, however it is doing.
         """
         bandwidth = self.bandwidth
         of_processes = self._capacity_of_processes(served.viewers, lag_s)
@@ -187,8 +181,7 @@ class MeasuredCapacity:
     those who watch, so the cost of a viewer is measured only while their number is steady. A burst of new ones fills
     the node only if it keeps it busy for some seconds.
 
-    Args:
-        queue_max_s: the waiting time of requests at or above which the node is full.
+    The node is also full once requests wait for `queue_max_s`.
     """
 
     def __init__(self, queue_max_s: float) -> None:
@@ -259,8 +252,7 @@ class SessionRate:
 
     If the work of 800 viewers takes 45% of the time, the allowed 90% carry 1,600. The spare 800 begin 80 sessions.
 
-    Args:
-        queue_max_s: the waiting time of requests at or above which no session begins.
+    No session begins once requests wait for `queue_max_s`.
     """
 
     def __init__(self, queue_max_s: float) -> None:

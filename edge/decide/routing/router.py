@@ -93,12 +93,9 @@ class PendingViewers:
 
 
 class Router:
-    """Chooses nodes for viewers.
+    """Chooses nodes for viewers. Its `policy` may be replaced at any time.
 
-    Args:
-        view: returns the current view of the cluster.
-        policy: how to spread viewers; may be replaced at any time.
-        pending: viewers that this node sent elsewhere, if it is shared with another router.
+    Two routers may share `pending`, the viewers that this node sent elsewhere.
     """
 
     def __init__(

@@ -21,11 +21,7 @@ _IDLE_S = 1.0  # between two looks at the size of the cluster while it is not la
 
 
 class RegionIsolation:
-    """Watches whether this node hears from other regions.
-
-    Args:
-        on_change: called with the time when `is_cut_off` has changed.
-    """
+    """Watches whether this node hears from other regions. Calls `on_change` with the time when `is_cut_off` changes."""
 
     def __init__(self, core: Core, on_change: Callable[[float], None], now: float) -> None:
         self._core = core

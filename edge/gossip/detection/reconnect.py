@@ -22,13 +22,7 @@ _SYNCS = 4  # members of this side, on average, that start a table exchange with
 
 
 class PartitionReconnector:
-    """Pings the members that were lost in a partition, until they answer.
-
-    Args:
-        membership: sends pings with the suspicion to refute.
-        sync: exchanges member tables.
-        partitions: knows which members are lost.
-    """
+    """Pings the members that were lost in a partition, until they answer."""
 
     def __init__(
         self, core: Core, membership: Membership, sync: Sync, partitions: PartitionDetector, now: float

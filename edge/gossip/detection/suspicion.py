@@ -30,8 +30,7 @@ def timeout_s(min_s: float, max_s: float, confirmations: int, expected: int) -> 
 def extra_pings(answered: float) -> int:
     """Return how many more pings a suspect needs so that a live one almost certainly answers one of them.
 
-    Args:
-        answered: share of this node's pings that are answered, 0 to 1.
+    `answered` is the share of this node's pings that are answered, 0 to 1.
     """
     loss = min(1 - answered, 0.9)
     if loss <= _LOSS_MIN:

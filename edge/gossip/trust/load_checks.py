@@ -63,11 +63,9 @@ class LoadHistory:
         self._reports: deque[tuple[float, int, int]] = deque(maxlen=int(_VIEWER_S / CHECK_EVERY_S) + 2)
 
     def check(self, report: Report[Load], cluster_median: float) -> Fault | None:
-        """Add a report and return what is impossible about it, if anything.
+        """Add a report that is newer than all before, and return what is impossible about it, if anything.
 
-        Args:
-            report: newer than all before.
-            cluster_median: median capacity of all nodes; 0 if it is not known.
+        `cluster_median` is the median capacity of all nodes; 0 if it is not known.
         """
         load = report.value
         swings = self._swings(report)

@@ -65,9 +65,7 @@ class PeerRecord:
 class Reputation:
     """Scores of all peers, 0 to 100. Peers without a record have 100.
 
-    Args:
-        name: of this node, which has no score of its own.
-        enforce: whether low scores have consequences; otherwise they are only shown.
+    This node has no score of its own. Without `enforce`, low scores are shown but have no consequences.
     """
 
     def __init__(self, name: str, *, enforce: bool = True) -> None:
@@ -160,10 +158,8 @@ class Reputation:
     def update(self, present: Mapping[str, Address], now: float) -> list[tuple[str, bool]]:
         """Let scores recover, then quarantine and release peers.
 
-        Args:
-            present: addresses of the alive and suspect members, including this node. Names that share an address count
-                as one member.
-            now: the time.
+        `present` has the addresses of the alive and suspect members, including this node. Names that share an address
+        count as one member.
 
         Returns:
             Each peer whose quarantine began (True) or ended (False).

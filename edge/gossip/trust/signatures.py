@@ -310,11 +310,8 @@ class Signatures:
     def _blame(self, sender: str, weight: float, now: float, *, mistake: bool) -> None:
         """Lower the sender's reputation. Within one second only the largest weight counts.
 
-        Args:
-            sender: its name.
-            weight: probability that it forged the record.
-            now: the time.
-            mistake: whether an honest node can send such a record repeatedly, because it has pinned another key.
+        `weight` is the probability that it forged the record. It may be a `mistake` if an honest node can send such a
+        record repeatedly, because it has pinned another key.
         """
         last = self._blamed.get(sender, Blame(-1, 0, 0.0))
         same_second = last.second == int(now)

@@ -51,12 +51,8 @@ _STUCK_EVERY_S = 0.25
 class WorkerCache:
     """The cache of one worker.
 
-    Args:
-        setup: of the worker.
-        update: the first one.
-        observer: of fills.
-        report_now: sends a report before it is due.
-        listeners: are told what the cache notices, except for moves, which go into the report.
+    `report_now` sends a report before it is due. `listeners` are told what the cache notices, except for moves, which
+    go into the report.
     """
 
     def __init__(

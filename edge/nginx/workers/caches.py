@@ -41,11 +41,7 @@ _SHARE_STEPS = 256
 class WorkerCaches(NodeCache):
     """Sends orders to the caches of the workers, and adds up their reports.
 
-    Args:
-        origins: of all services. This process checks their health, but fills nothing from them.
-        config: all settings.
-        workers: of this node.
-        listeners: are told what the workers have noticed.
+    This process checks the health of the `origins`, but fills nothing from them.
     """
 
     def __init__(self, origins: Origins, config: Config, workers: WorkerPool, listeners: Listeners) -> None:

@@ -135,12 +135,7 @@ class _Link:
 
 
 class Links:
-    """The channels of one process.
-
-    Args:
-        config: of the node.
-        outboxes: the other ends of the inboxes, by number of the worker.
-    """
+    """The channels of one process. `outboxes` are the other ends of the inboxes, by number of the worker."""
 
     def __init__(self, config: Config, outboxes: Sequence[socket.socket]) -> None:
         self._timeout_s = PATIENT_S + config.cache.fill_timeout_s

@@ -47,9 +47,7 @@ class _Handler:
 class EventHandlers:
     """The handlers of one node. Each handles one event at a time, in the order of arrival.
 
-    Args:
-        entries: `KEY=COMMAND` or `KEY=URL`.
-        events: the durable events of the node.
+    `entries` are `KEY=COMMAND` or `KEY=URL`.
 
     Raises:
         ConfigError: an entry is invalid, or its command cannot be executed.

@@ -57,11 +57,7 @@ class _Entry:
 
 
 class Schedule:
-    """The timetable of one node.
-
-    Args:
-        config: when preparations begin, and how capacity is calculated.
-        configured: the announcements in the setting `prewarm.events`.
+    """The timetable of one node. `configured` are the announcements in the setting `prewarm.events`.
 
     Raises:
         ConfigError: one of these is invalid.

@@ -65,11 +65,7 @@ def _modified_at(stored: StoredResponse) -> float:
 
 
 class Pacer:
-    """Knows the latest segments of live streams with several bitrates. It reads playlists only during a cap.
-
-    Args:
-        ladders: the bitrates of HLS media playlists.
-    """
+    """Knows the latest segments of live streams with several bitrates. It reads playlists only during a cap."""
 
     def __init__(self, ladders: VariantIndex) -> None:
         self._ladders = ladders

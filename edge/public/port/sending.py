@@ -94,12 +94,9 @@ class _StreamPayload(Payload):
 
 
 def to_web_response(response: Response, on_sent: OnSent, received_at: float | None = None) -> web.Response:
-    """A response for aiohttp.
+    """A response for aiohttp. `on_sent` is called for each piece of a `Body`, but not for bytes in memory.
 
-    Args:
-        response: of the node.
-        on_sent: is called for each piece of a `Body`, but not for bytes in memory.
-        received_at: when the request came, monotonic seconds; None: the pace of the response is not kept here.
+    `received_at` is when the request came, in monotonic seconds. Without it, the pace of the response is not kept here.
     """
     body = response.body
     payload: bytes | Payload

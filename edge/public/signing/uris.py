@@ -40,11 +40,7 @@ class SignedUris:
     def find(self, container: Scope, request: Request, path: str, service: Service | None) -> Iterator[str]:
         """The URIs of an object, without query, by which a signer may know it. The most likely one comes first.
 
-        Args:
-            container: of the token.
-            request: has the viewer's scheme and host.
-            path: raw path inside the cluster.
-            service: that the path belongs to.
+        `container` is that of the token, and `path` the raw path inside the cluster.
         """
         # With a folder in the Host field, a token for this folder would allow every path.
         host = request.host if _HOST.fullmatch(request.host) else ""

@@ -50,11 +50,7 @@ class SavedPurges(NamedTuple):
 
 
 class PurgeStreams:
-    """The head of each stream, and the latest entries.
-
-    Args:
-        records_max: how many entries are kept.
-    """
+    """The head of each stream, and the latest `records_max` entries."""
 
     def __init__(self, records_max: int = RECORDS_MAX) -> None:
         self.records_max = records_max

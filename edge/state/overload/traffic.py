@@ -121,8 +121,7 @@ class Batch:
 class Traffic:
     """Counts the requests of the public port, for the load report and the list of top segments.
 
-    Args:
-        is_rewind: whether a segment is an earlier one of a live stream.
+    `is_rewind` says whether a segment is an earlier one of a live stream.
     """
 
     def __init__(self, is_rewind: Callable[[str], bool] = lambda _: False) -> None:
@@ -202,10 +201,7 @@ class Traffic:
     def add_bytes(self, size_bytes: int, now: float, address: str = "") -> None:
         """Count bytes that `record` does not: sent to another node, or a part of a body that is still streaming.
 
-        Args:
-            size_bytes: how many.
-            now: the time.
-            address: of the viewer who received them; empty for a node.
+        `address` is that of the viewer who received them; empty for a node.
         """
         if address:
             self.viewers.add_bytes(address, size_bytes, now)
