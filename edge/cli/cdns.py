@@ -5,7 +5,7 @@ from typing import Any
 
 import click
 
-from edge.cli.client import majority_option, node_options, request
+from edge.cli.client import node_options, order_options, request
 from edge.cli.examples import examples
 from edge.cli.listing import ListingGroup, has_subcommand, send_change
 from edge.cli.output import make_console, plain_table, print_json
@@ -85,8 +85,7 @@ def _state(item: dict[str, Any]) -> str:
     help="How purges reach it: as PURGE requests (http), or you purge it yourself (external) [default: none, with "
     "which `edge purge --wait` fails].",
 )
-@majority_option
-@node_options
+@order_options
 def add(name: str, **options: Any) -> None:
     """Add the CDN NAME on all nodes, or change its settings. This also ends a drain."""
     send_change(_PATH, "add", name, dict(options))
@@ -96,8 +95,7 @@ def add(name: str, **options: Any) -> None:
 
 @cdns.command()
 @click.argument("name")
-@majority_option
-@node_options
+@order_options
 def drain(name: str, **options: Any) -> None:
     """Send no more viewers to the CDN NAME. Health checks and purges go on."""
     send_change(_PATH, "drain", name, options)
@@ -105,8 +103,7 @@ def drain(name: str, **options: Any) -> None:
 
 @cdns.command()
 @click.argument("name")
-@majority_option
-@node_options
+@order_options
 def remove(name: str, **options: Any) -> None:
     """Remove the CDN NAME on all nodes, also if it is in their configuration."""
     send_change(_PATH, "remove", name, options)
@@ -114,8 +111,7 @@ def remove(name: str, **options: Any) -> None:
 
 @cdns.command()
 @click.argument("name")
-@majority_option
-@node_options
+@order_options
 def reset(name: str, **options: Any) -> None:
     """Forget all changes of the CDN NAME, so that the nodes' configuration counts again."""
     send_change(_PATH, "reset", name, options)

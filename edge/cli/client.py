@@ -160,10 +160,10 @@ def _tls_options() -> list[Any]:
     ]
 
 
-def majority_option(command: Any) -> Any:
-    """The option of commands that can require the majority side of a partition."""
+def order_options(command: Any) -> Any:
+    """As `node_options`, for commands whose order can require the majority side of a partition."""
     text = "Fail if a network partition separates the node from the majority of the cluster."
-    return click.option("--majority", is_flag=True, help=text)(command)
+    return click.option("--majority", is_flag=True, help=text)(node_options(command))
 
 
 def request(
@@ -222,9 +222,8 @@ def post_list(
     parts = {}
     done = 0
     for batch in in_batches(places):
-        parts[f"{done:,} of {len(places):,} values were accepted: all before {places[batch[0]]}"] = body_of(
-            batch
-        )
+        progress = f"{done:,} of {len(places):,} values were accepted: all before {places[batch[0]]}"
+        parts[progress] = body_of(batch)
         done += len(batch)
     return post_all(admin, path, parts)
 

@@ -7,7 +7,7 @@ import click
 from rich.table import Table
 from rich.text import Text
 
-from edge.cli.client import majority_option, node_options, request
+from edge.cli.client import node_options, order_options, request
 from edge.cli.events import applied_by, send_order
 from edge.cli.examples import examples
 from edge.cli.listing import ListingGroup, has_subcommand
@@ -41,8 +41,7 @@ def members(admin: str, output: str) -> None:
 
 @members.command()
 @click.argument("name")
-@majority_option
-@node_options
+@order_options
 def forget(name: str, majority: bool, admin: str, output: str) -> None:
     """Remove the dead member NAME from the member tables of all nodes. If it returns, it joins as usual."""
     path = f"/v1/members/{quote(name, safe='')}{'?majority=1' if majority else ''}"

@@ -11,7 +11,7 @@ import orjson
 from rich.table import Table
 from rich.text import Text
 
-from edge.cli.client import majority_option, node_options, open_session, request
+from edge.cli.client import node_options, open_session, order_options, request
 from edge.cli.ending import fail
 from edge.cli.examples import examples
 from edge.cli.follow import STREAM_TIMEOUT, EventFollower
@@ -55,8 +55,7 @@ def wait_option(default: float | None) -> Callable[[Any], Any]:
 @click.argument("body", default="")
 @click.option("--ttl-s", type=click.IntRange(1, 7 * 86_400), default=3600, show_default=True)
 @wait_option(None)
-@majority_option
-@node_options
+@order_options
 def event(key: str, body: str, wait_s: float | None, admin: str, output: str, **options: Any) -> None:
     """Broadcast a custom event to all nodes.
 

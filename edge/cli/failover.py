@@ -2,6 +2,7 @@
 
 import time
 from pathlib import Path
+from typing import Any
 
 import click
 
@@ -94,45 +95,22 @@ def failover_config() -> None:
     "--user", default="haproxy", show_default=True, help="User that HAProxy runs as; '' for no change."
 )
 @_to_option
-def haproxy(
-    nodes: tuple[str, ...],
-    bind: str | None,
-    cert_file: str,
-    ticket_keys: str,
-    ca_file: str,
-    tls_name: str,
-    backups: tuple[str, ...],
-    rewrite_host: bool,
-    agent_port: int,
-    stats_bind: str,
-    user: str,
-    to: str | None,
-) -> None:
+def haproxy(bind: str | None, to: str | None, **options: Any) -> None:
     """Print haproxy.cfg, for a proxy in front of a zone's nodes.
 
     HAProxy checks the nodes, and sends a request that fails to another one. Nodes tell it how full they are, and when
     they drain.
     """
-    scheme, default_port = ("https", ":443") if cert_file else ("http", ":80")
+    scheme, default_port = ("https", ":443") if options["cert_file"] else ("http", ":80")
     bind = bind or f"0.0.0.0{default_port}"  # noqa: S104
-    text = haproxy_config(
-        nodes,
-        bind=bind,
-        cert_file=cert_file and str(Path(cert_file).absolute()),
-        ticket_keys=ticket_keys and str(Path(ticket_keys).absolute()),
-        ca_file=ca_file and str(Path(ca_file).absolute()),
-        tls_name=tls_name,
-        backups=backups,
-        rewrite_host=rewrite_host,
-        agent_port=agent_port,
-        stats_bind=stats_bind,
-        user=user,
-    )
-    _output(text, to)
+    for name in ("cert_file", "ticket_keys", "ca_file"):
+        options[name] = options[name] and str(Path(options[name]).absolute())
+    _output(haproxy_config(bind=bind, **options), to)
     port = "" if bind.endswith(default_port) else bind[bind.rindex(":") :]
-    click.echo(
-        _HAPROXY_STEPS.format(bbr=MAKE_BBR_DEFAULT, scheme=scheme, port=port, agent_port=agent_port), err=True
+    steps = _HAPROXY_STEPS.format(
+        bbr=MAKE_BBR_DEFAULT, scheme=scheme, port=port, agent_port=options["agent_port"]
     )
+    click.echo(steps, err=True)
 
 
 @failover_config.command(
@@ -160,39 +138,19 @@ def haproxy(
 )
 @click.option("--user", default="nobody", show_default=True, help="User that runs the check.")
 @_to_option
-def keepalived(
-    address: str,
-    interface: str,
-    hosts: tuple[str, ...],
-    floating: tuple[str, ...],
-    port: int,
-    tls: bool,
-    first_router_id: int,
-    user: str,
-    to: str | None,
-) -> None:
+def keepalived(to: str | None, **options: Any) -> None:
     """Print keepalived.conf, for addresses that move between hosts.
 
     The hosts are the nodes of a zone, with one floating address each, or two HAProxy machines. They must be on one
     layer-2 network. If a host is lost or not ready, another one takes its addresses.
     """
-    text = keepalived_config(
-        hosts,
-        floating,
-        address=address,
-        interface=interface,
-        port=port,
-        tls=tls,
-        first_router_id=first_router_id,
-        user=user,
-    )
-    _output(text, to)
+    _output(keepalived_config(**options), to)
     steps = _KEEPALIVED_STEPS.format(
         bbr=MAKE_BBR_DEFAULT,
-        everywhere="[::]" if ":" in address else "0.0.0.0",  # noqa: S104
-        port=port,
-        scheme="https" if tls else "http",
-        floating=", ".join(floating),
+        everywhere="[::]" if ":" in options["address"] else "0.0.0.0",  # noqa: S104
+        port=options["port"],
+        scheme="https" if options["tls"] else "http",
+        floating=", ".join(options["floating"]),
     )
     click.echo(steps, err=True)
 

@@ -6,7 +6,7 @@ import click
 
 from edge.cli.client import node_options, request
 from edge.cli.examples import examples
-from edge.cli.numbers import parse_duration
+from edge.cli.numbers import duration_option
 from edge.cli.output import clock, print_json
 from edge.model import ConfigError
 
@@ -31,13 +31,7 @@ _CONFIGURED = "configured"
     metavar="NAME",
     help="Only this logger and its children, e.g. edge.cache; root includes libraries.",
 )
-@click.option(
-    "--for",
-    "for_s",
-    callback=parse_duration,
-    metavar="TIME",
-    help="Duration, e.g. 10m; at most 1d [default: 15m].",
-)
+@duration_option("--for", "for_s", help="Duration, e.g. 10m; at most 1d [default: 15m].")
 @node_options
 def log_level(level: str | None, logger: str | None, for_s: int | None, admin: str, output: str) -> None:
     """Show or temporarily change the log level of a node. `configured` restores it now.

@@ -6,10 +6,10 @@ from typing import Any
 import click
 from rich.table import Table
 
-from edge.cli.client import majority_option, node_options, request
+from edge.cli.client import node_options, order_options, request
 from edge.cli.events import applied_by, send_order
 from edge.cli.examples import examples
-from edge.cli.numbers import parse_duration
+from edge.cli.numbers import duration_option
 from edge.cli.output import clock, make_console, plain_table, print_json
 from edge.cli.shortages import shortage_details
 from edge.model import ConfigError
@@ -43,38 +43,21 @@ def monsoon() -> None:
 @monsoon.command()
 @scope_options
 @click.option("--level", type=click.IntRange(0, 4), default=2, show_default=True, help="Level to hold.")
-@click.option(
-    "--for",
-    "for_s",
-    callback=parse_duration,
-    metavar="TIME",
-    default="10m",
-    show_default=True,
-    help="How long.",
-)
-@majority_option
-@node_options
-def on(
-    node: str | None,
-    zone: str | None,
-    cluster: bool,
-    level: int,
-    for_s: int,
-    majority: bool,
-    **options: str | None,
-) -> None:
+@duration_option("--for", "for_s", default="10m", show_default=True, help="How long.")
+@order_options
+def on(level: int, for_s: int, majority: bool, **options: Any) -> None:
     """Force a degradation level for a limited time."""
-    _override(_scope(node, zone, cluster) | {"level": level, "for_s": for_s, "majority": majority}, options)
+    _override({"level": level, "for_s": for_s, "majority": majority}, **options)
 
 
 @monsoon.command()
 @scope_options
-@click.option("--for", "for_s", callback=parse_duration, metavar="TIME", help="Force level 0 for this long.")
+@duration_option("--for", "for_s", help="Force level 0 for this long.")
 @node_options
-def off(node: str | None, zone: str | None, cluster: bool, for_s: int | None, **options: str | None) -> None:
+def off(for_s: int | None, **options: Any) -> None:
     """End an override, so that measurements decide again."""
     override = {"level": None} if for_s is None else {"level": 0, "for_s": for_s}
-    _override(_scope(node, zone, cluster) | override, options)
+    _override(override, **options)
 
 
 @monsoon.command()
@@ -98,12 +81,8 @@ def status(admin: str, output: str) -> None:
     if data["override"]:
         automatic = data["automatic"]
         out.print(f"without the override this node would be {automatic['mode']}, level {automatic['level']}")
-    out.print(
-        _table(
-            ("ZONE", "LEVEL", "NODES"),
-            [(item["zone"] or "-", item["level"], item["nodes"]) for item in data["zones"]],
-        )
-    )
+    zones = [(item["zone"] or "-", item["level"], item["nodes"]) for item in data["zones"]]
+    out.print(_table(("ZONE", "LEVEL", "NODES"), zones))
     rows = [(clock(item["time"]), item["to"], item["level"], item["reason"]) for item in data["transitions"]]
     if rows:
         out.print(_table(("TIME", "MODE", "LEVEL", "REASON"), rows[-_SHOWN:]))
@@ -116,9 +95,9 @@ def _scope(node: str | None, zone: str | None, cluster: bool) -> dict[str, Any]:
     return {"scope": given[0][0], "name": given[0][1]} if given else {"scope": "cluster"}
 
 
-def _override(body: dict[str, Any], options: dict[str, str | None]) -> None:
-    result = send_order(options["admin"] or "", "/v1/monsoon", body)
-    if options["output"] == "json":
+def _override(body: dict[str, Any], admin: str, output: str, **scope: Any) -> None:
+    result = send_order(admin, "/v1/monsoon", _scope(**scope) | body)
+    if output == "json":
         print_json(result)
         return
     state = (

@@ -1,6 +1,7 @@
 """Numbers as people write them on the command line."""
 
 from collections.abc import Callable
+from functools import partial
 
 import click
 
@@ -35,6 +36,7 @@ parse_viewers = _whole_number(
 parse_duration = _whole_number(
     "duration_s", _DURATION_MAX_S, "is not a duration; use for example 90s, 10m or 1h30m"
 )
+duration_option = partial(click.option, callback=parse_duration, metavar="TIME")  # gives whole seconds
 
 
 def parse_share(ctx: click.Context, param: click.Parameter, value: str) -> float:

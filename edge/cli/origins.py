@@ -8,7 +8,7 @@ import msgspec
 from rich.table import Table
 from rich.text import Text
 
-from edge.cli.client import TIMEOUT_S, majority_option, node_options, request
+from edge.cli.client import TIMEOUT_S, node_options, order_options, request
 from edge.cli.examples import examples
 from edge.cli.listing import ListingGroup, has_subcommand, send_change
 from edge.cli.output import date_and_clock, make_console, plain_table, print_json
@@ -100,8 +100,7 @@ def check(stream: str, host: str, admin: str, output: str) -> None:
 @click.argument("stream", metavar="PATH")
 @click.argument("origin", required=False, metavar="[URL]")
 @_HOST
-@majority_option
-@node_options
+@order_options
 def choose(stream: str, **options: Any) -> None:
     """Fetch the live stream PATH from the origin URL, at once and on all nodes.
 
@@ -124,8 +123,7 @@ def choose(stream: str, **options: Any) -> None:
     type=click.IntRange(1, WEIGHT_MAX),
     help="Share of the paths, relative to origins of the same priority [default: 1].",
 )
-@majority_option
-@node_options
+@order_options
 def add(url: str, **options: Any) -> None:
     """Add the origin URL on all nodes, or change its priority and weight. This also ends a drain."""
     send_change(_PATH, "add", url, options)
@@ -134,8 +132,7 @@ def add(url: str, **options: Any) -> None:
 @origins.command()
 @click.argument("url")
 @_SERVICE
-@majority_option
-@node_options
+@order_options
 def drain(url: str, **options: Any) -> None:
     """Send no more requests to the origin URL. Requests in flight end as usual, and health checks go on."""
     send_change(_PATH, "drain", url, options)
@@ -144,8 +141,7 @@ def drain(url: str, **options: Any) -> None:
 @origins.command()
 @click.argument("url")
 @_SERVICE
-@majority_option
-@node_options
+@order_options
 def remove(url: str, **options: Any) -> None:
     """Remove the origin URL on all nodes, also if it is in their configuration."""
     send_change(_PATH, "remove", url, options)
@@ -154,8 +150,7 @@ def remove(url: str, **options: Any) -> None:
 @origins.command()
 @click.argument("url")
 @_SERVICE
-@majority_option
-@node_options
+@order_options
 def reset(url: str, **options: Any) -> None:
     """Forget all changes of the origin URL, so that the nodes' configuration counts again."""
     send_change(_PATH, "reset", url, options)

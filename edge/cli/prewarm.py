@@ -8,7 +8,7 @@ import click
 from rich.table import Table
 from yarl import URL
 
-from edge.cli.client import majority_option, node_options, poll, request
+from edge.cli.client import node_options, order_options, poll, request
 from edge.cli.ending import fail
 from edge.cli.events import applied_by, confirm, wait_option
 from edge.cli.examples import examples
@@ -54,8 +54,7 @@ def parse_time(ctx: click.Context, param: click.Parameter, value: str | None) ->
 @click.option("--zone", metavar="NAME", help="Only nodes of this zone [default: all].")
 @click.option("--cancel", is_flag=True, help="Cancel the announcement.")
 @wait_option(_FETCH_S)
-@majority_option
-@node_options
+@order_options
 def prewarm(urls: tuple[str, ...], wait_s: float, admin: str, output: str, **options: Any) -> None:
     """Make all nodes fetch URLs before viewers request them.
 
@@ -63,7 +62,7 @@ def prewarm(urls: tuple[str, ...], wait_s: float, admin: str, output: str, **opt
     all of it in time; with --at or --cancel, if it has not confirmed the order. --wait 0 returns at once.
     """
     body = {name: value for name, value in options.items() if value is not None}
-    results = [request(admin, _PATH, body | {"path": _path_of_url(url)}) for url in urls]
+    results = [request(admin, _PATH, body | {"path": path_of_url(url)}) for url in urls]
     if wait_s:
         deadline = time.monotonic() + wait_s
         results = [confirm(result, max(deadline - time.monotonic(), _LOOK_S), admin) for result in results]
@@ -157,5 +156,6 @@ def _progress_text(progress: dict[str, Any]) -> str:
     return f"{progress['stored']} of {total} objects stored{problems}"
 
 
-def _path_of_url(url: str) -> str:
+def path_of_url(url: str) -> str:
+    """Path and query of a URL; a path stays as it is."""
     return URL(url).raw_path_qs if "://" in url else url

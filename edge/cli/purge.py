@@ -9,7 +9,7 @@ from typing import Any
 import click
 
 from edge.cache.purge import join_prefix
-from edge.cli.client import majority_option, node_options, post_all, post_list, request
+from edge.cli.client import order_options, post_all, post_list, request
 from edge.cli.events import WAIT_S, is_confirmed, print_event, wait_option, wait_until_applied
 from edge.cli.examples import examples
 from edge.cli.lists import AFTER_URL, read_list
@@ -53,8 +53,7 @@ Event = dict[str, Any]  # as the admin port describes it
 )
 @click.option("--soft", is_flag=True, help="Mark objects stale instead of deleting them.")
 @wait_option(WAIT_S)
-@majority_option
-@node_options
+@order_options
 def purge(wait_s: float, service: str | None, admin: str, output: str, **options: Any) -> None:
     """Purge objects from the cache of every node. Nodes that are away purge them when they return.
 

@@ -5,11 +5,11 @@ from typing import Any
 
 import click
 
-from edge.cli.client import majority_option, node_options, post_list, request
+from edge.cli.client import node_options, order_options, post_list, request
 from edge.cli.events import WAIT_S, describe_progress, is_confirmed, wait_option, wait_until_applied
 from edge.cli.examples import examples
 from edge.cli.lists import AFTER_NAME, AFTER_URL, read_list
-from edge.cli.numbers import parse_duration
+from edge.cli.numbers import duration_option
 from edge.cli.output import date_and_clock, make_console, plain_table, print_json
 from edge.model import ConfigError
 from edge.net.text import printable
@@ -32,17 +32,14 @@ _KINDS = click.Choice(["token", "subscriber"])
 @click.argument("kind", type=_KINDS)
 @click.argument("values", nargs=-1)
 @click.option("--from", "file", metavar="FILE", help="Read the values from a file, one on each line.")
-@click.option(
+@duration_option(
     "--for",
     "ttl_s",
-    callback=parse_duration,
-    metavar="TIME",
     help="For how long [default: until it is undone; a token that is given whole, until it has expired].",
 )
 @click.option("--undo", is_flag=True, help="Accept them again.")
 @wait_option(WAIT_S)
-@majority_option
-@node_options
+@order_options
 def revoke(
     kind: str,
     values: tuple[str, ...],

@@ -4,14 +4,13 @@ from typing import Any
 from urllib.parse import quote
 
 import click
-from yarl import URL
 
-from edge.cli.client import majority_option, node_options, request
+from edge.cli.client import node_options, order_options, request
 from edge.cli.events import applied_by, send_order
 from edge.cli.examples import examples
-from edge.cli.numbers import format_count, parse_duration, parse_viewers, parse_zone_shares
+from edge.cli.numbers import duration_option, format_count, parse_viewers, parse_zone_shares
 from edge.cli.output import date_and_clock, make_console, plain_table, print_json
-from edge.cli.prewarm import parse_time
+from edge.cli.prewarm import parse_time, path_of_url
 
 _PATH = "/v1/schedule"
 
@@ -49,15 +48,7 @@ def schedule() -> None:
     metavar="N",
     help="New viewers in the busiest minute, e.g. 1.1M [default: 4.4% of the peak].",
 )
-@click.option(
-    "--duration",
-    "duration_s",
-    callback=parse_duration,
-    metavar="TIME",
-    default="4h",
-    show_default=True,
-    help="Duration of the event.",
-)
+@duration_option("--duration", "duration_s", default="4h", show_default=True, help="Duration of the event.")
 @click.option(
     "--path",
     "paths",
@@ -73,11 +64,10 @@ def schedule() -> None:
     metavar="NAME=SHARE",
     help="Share of the viewers in a zone, e.g. mumbai=0.28; repeatable. Other zones share the rest.",
 )
-@majority_option
-@node_options
+@order_options
 def add(name: str, paths: tuple[str, ...], output: str, admin: str, **options: Any) -> None:
     """Add or change the event NAME. Before it starts, all nodes prefetch its paths and gossip faster."""
-    url_paths = [URL(path).raw_path_qs if "://" in path else path for path in paths]
+    url_paths = [path_of_url(path) for path in paths]
     body = {key: value for key, value in options.items() if value is not None}
     result = send_order(admin, _PATH, body | {"name": name, "paths": url_paths})
     if output == "json":
@@ -90,8 +80,7 @@ def add(name: str, paths: tuple[str, ...], output: str, admin: str, **options: A
 
 @schedule.command()
 @click.argument("name")
-@majority_option
-@node_options
+@order_options
 def remove(name: str, majority: bool, admin: str, output: str) -> None:
     """Remove the event NAME."""
     path = f"{_PATH}/{quote(name, safe='')}{'?majority=1' if majority else ''}"
@@ -172,10 +161,8 @@ def _print_capacity(event: dict[str, Any]) -> None:
 def _format_duration(seconds: float) -> str:
     """1h30m, 4m10s, 12s; a minus before what is past."""
     sign = "-" if seconds < 0 else ""
-    whole = round(abs(seconds))
-    hours = whole // 3600
-    minutes = whole % 3600 // 60
-    rest = whole % 60
+    minutes, rest = divmod(round(abs(seconds)), 60)
+    hours, minutes = divmod(minutes, 60)
     if hours:
         return f"{sign}{hours}h{minutes:02}m"
     return f"{sign}{minutes}m{rest:02}s" if minutes else f"{sign}{rest}s"

@@ -47,12 +47,7 @@ def check(file: str, output: str) -> None:
     found = parse_services(text, file).services
     cdns = parse_cdns(text, file, frozenset(service.name for service in found))
     if output == "json":
-        print_json(
-            {
-                "services": [_service_fields(service) for service in found],
-                "cdns": [_cdn_fields(cdn) for cdn in cdns],
-            }
-        )
+        print_json({"services": list(map(_service_fields, found)), "cdns": list(map(_cdn_fields, cdns))})
         return
     out = make_console()
     if not found:

@@ -4,11 +4,11 @@ import time
 from typing import Any
 
 import click
-import orjson
 from yarl import URL
 
 from edge.cli.examples import examples
-from edge.cli.numbers import parse_duration
+from edge.cli.numbers import duration_option
+from edge.cli.output import print_json
 from edge.config import TOKEN_FIELD
 from edge.http.keys import Kind, kind_of
 from edge.http.marks import path_to_sign
@@ -33,15 +33,7 @@ _KEY_FILE = "--key-file"
     _KEY_FILE, required=True, metavar="FILE", help="JWKS file with the private key (`edge keygen --jwks`)."
 )
 @click.option("--key-id", metavar="KID", help="Id of the key to use [default: the first private key].")
-@click.option(
-    "--expires",
-    "expires_s",
-    callback=parse_duration,
-    default="1h",
-    show_default=True,
-    metavar="TIME",
-    help="Validity of the URL.",
-)
+@duration_option("--expires", "expires_s", default="1h", show_default=True, help="Validity of the URL.")
 @click.option(
     "--scope",
     type=click.Choice(["auto", "folder", "exact"]),
@@ -49,11 +41,9 @@ _KEY_FILE = "--key-file"
     show_default=True,
     help="Allow the whole folder or only this URL; auto: the folder for playlists.",
 )
-@click.option(
+@duration_option(
     "--renew",
     "renew_s",
-    callback=parse_duration,
-    metavar="TIME",
     help="Viewers get new tokens, valid for TIME, while they watch. Nodes need the private key for it.",
 )
 @click.option("--subscriber", metavar="NAME", help="Subject claim (sub), by which `edge revoke` finds it.")
@@ -95,11 +85,6 @@ def sign_url(
     query = f"{parsed.raw_query_string}&" if parsed.raw_query_string else ""
     signed = f"{parsed.origin()}{parsed.raw_path}?{query}{TOKEN_FIELD}={token}"
     if output == "json":
-        click.echo(
-            orjson.dumps(
-                {"url": signed, "token": token, "id": token_id(token), "claims": claims},
-                option=orjson.OPT_INDENT_2,
-            )
-        )
+        print_json({"url": signed, "token": token, "id": token_id(token), "claims": claims})
     else:
         click.echo(signed)

@@ -18,7 +18,7 @@ from edge.cli.client import (
     open_session,
 )
 from edge.cli.examples import examples
-from edge.cli.numbers import parse_duration
+from edge.cli.numbers import duration_option
 from edge.net.text import printable
 
 STEADY_S = 5.0  # HAProxy and keepalived of `edge failover-config` need up to 3 s to take a node back
@@ -35,13 +35,11 @@ class Outcome(NamedTuple):
 
 
 @click.command(epilog=examples("edge wait", "edge wait --timeout 5m --admin 10.0.0.5:7701"))
-@click.option(
+@duration_option(
     "--timeout",
     "timeout_s",
     default="2m",
     show_default=True,
-    callback=parse_duration,
-    metavar="TIME",
     help="Give up after this time, with exit status 1.",
 )
 @connection_options
