@@ -34,6 +34,7 @@ from edge.gossip.bulk import PATH as SYNC
 from edge.http.marks import without_tokens
 from edge.model import ConfigError
 from edge.net.connections import SERVER
+from edge.net.tasks import wait_at_most
 from edge.node.orders.events import DurableEvents
 from edge.node.orders.keyring import KeyringManager
 from edge.node.origins.prewarm import Prewarmer
@@ -320,10 +321,7 @@ class AdminApi:
                 empty_polls = 0 if data else empty_polls + 1
                 if data or not empty_polls % _KEEPALIVE_EVERY:
                     await response.write(data or b":\n\n")
-                try:
-                    await asyncio.wait_for(self._closing.wait(), STREAM_EVERY_S)
-                except TimeoutError:
-                    continue
+                await wait_at_most(STREAM_EVERY_S, self._closing.wait())
         except ConnectionResetError:
             pass
         finally:

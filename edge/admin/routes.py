@@ -4,6 +4,7 @@ A route that is missing here requires the highest role, and a test fails until i
 """
 
 from dataclasses import dataclass
+from functools import partial
 from typing import Annotated, Any, NamedTuple
 
 from msgspec import Meta, Struct
@@ -69,6 +70,8 @@ _ROUTE_PARAMS = (
 )
 _MAJORITY = Param("majority", "If present, refuse on the minority side of a partition.")
 _EVENT_ERRORS = (409, 503)
+# The rule of a route that creates a durable event.
+_order = partial(Rule, role=Role.OPERATE, status=202, response=responses.Event, errors=_EVENT_ERRORS)
 
 RULES: dict[tuple[str, str], Rule] = {
     ("GET", "/"): Rule(summary="The live page.", role=None, content_type=PAGE),
@@ -110,22 +113,15 @@ RULES: dict[tuple[str, str], Rule] = {
     ("GET", "/v1/events/stream"): Rule(
         summary="The same as server-sent events.", content_type=STREAM, errors=(503,)
     ),
-    ("POST", "/v1/events"): Rule(
+    ("POST", "/v1/events"): _order(
         summary="Send a key and a body to every node.",
-        role=Role.OPERATE,
-        status=202,
         request=requests.CustomEventRequest,
-        response=responses.Event,
-        errors=_EVENT_ERRORS,
         audited=("key", "ttl_s"),
     ),
-    ("POST", "/v1/purge"): Rule(
+    ("POST", "/v1/purge"): _order(
         summary="Purge objects from every cache by URL, prefix or tag.",
         role=Role.PURGE,
-        status=202,
         request=requests.PurgeRequest,
-        response=responses.Event,
-        errors=_EVENT_ERRORS,
         audited=("url", "prefix", "tag", "urls", "prefixes", "tags", "soft", "ttl_s"),
     ),
     ("GET", "/v1/revocations"): Rule(
@@ -133,13 +129,10 @@ RULES: dict[tuple[str, str], Rule] = {
         response=responses.Revocations,
         params=(Param("id", "Only the revocation of this id."),),
     ),
-    ("POST", "/v1/revocations"): Rule(
+    ("POST", "/v1/revocations"): _order(
         summary="Make every node refuse tokens, or all tokens of subscribers.",
         role=Role.PURGE,
-        status=202,
         request=requests.RevocationRequest,
-        response=responses.Event,
-        errors=_EVENT_ERRORS,
         audited=("subscribers", "ttl_s", "undo"),
     ),
     ("GET", "/v1/shared-tokens"): Rule(
@@ -178,13 +171,9 @@ RULES: dict[tuple[str, str], Rule] = {
         errors=(400,),
     ),
     ("GET", "/v1/monsoon"): Rule(summary="Degradation of service.", response=responses.Monsoon),
-    ("POST", "/v1/monsoon"): Rule(
+    ("POST", "/v1/monsoon"): _order(
         summary="Force a degradation level for a limited time, or end that.",
-        role=Role.OPERATE,
-        status=202,
         request=requests.OverrideRequest,
-        response=responses.Event,
-        errors=_EVENT_ERRORS,
         audited=("scope", "name", "level", "for_s"),
     ),
     ("GET", "/v1/prewarm"): Rule(
@@ -192,13 +181,9 @@ RULES: dict[tuple[str, str], Rule] = {
         response=responses.Prewarm,
         params=(Param("nodes", "If present, ask all members how far they are with each announcement."),),
     ),
-    ("POST", "/v1/prewarm"): Rule(
+    ("POST", "/v1/prewarm"): _order(
         summary="Announce a path that viewers will request, or cancel that.",
-        role=Role.OPERATE,
-        status=202,
         request=requests.PrewarmRequest,
-        response=responses.Event,
-        errors=_EVENT_ERRORS,
         audited=("path", "at", "zone", "cancel"),
     ),
     ("GET", "/v1/quality"): Rule(
@@ -225,28 +210,18 @@ RULES: dict[tuple[str, str], Rule] = {
     ("GET", "/v1/schedule"): Rule(
         summary="Planned events, and the capacity for them.", response=responses.Schedule
     ),
-    ("POST", "/v1/schedule"): Rule(
+    ("POST", "/v1/schedule"): _order(
         summary="Schedule an event, or change it.",
-        role=Role.OPERATE,
-        status=202,
         request=requests.ScheduleRequest,
-        response=responses.Event,
-        errors=_EVENT_ERRORS,
         audited=("name", "at", "expected_peak", "growth_per_minute", "duration_s"),
     ),
-    ("DELETE", "/v1/schedule/{name}"): Rule(
+    ("DELETE", "/v1/schedule/{name}"): _order(
         summary="Remove an event from the schedule.",
-        role=Role.OPERATE,
-        status=202,
-        response=responses.Event,
         params=(_MAJORITY,),
         errors=(400, *_EVENT_ERRORS),
     ),
-    ("DELETE", "/v1/members/{name}"): Rule(
+    ("DELETE", "/v1/members/{name}"): _order(
         summary="Remove a dead member from the tables of all nodes.",
-        role=Role.OPERATE,
-        status=202,
-        response=responses.Event,
         params=(_MAJORITY,),
         errors=(400, *_EVENT_ERRORS),
     ),
@@ -266,22 +241,14 @@ RULES: dict[tuple[str, str], Rule] = {
         ),
         errors=(400,),
     ),
-    ("POST", "/v1/origins"): Rule(
+    ("POST", "/v1/origins"): _order(
         summary="Add, drain or remove an origin on all nodes.",
-        role=Role.OPERATE,
-        status=202,
         request=requests.OriginRequest,
-        response=responses.Event,
-        errors=_EVENT_ERRORS,
         audited=("service", "priority", "weight"),  # a client may send a URL with a password
     ),
-    ("POST", "/v1/origins/choice"): Rule(
+    ("POST", "/v1/origins/choice"): _order(
         summary="Choose the origin of a live stream on all nodes.",
-        role=Role.OPERATE,
-        status=202,
         request=requests.ChoiceRequest,
-        response=responses.Event,
-        errors=_EVENT_ERRORS,
         audited=("stream", "host"),
     ),
     ("GET", "/v1/services"): Rule(
@@ -291,38 +258,27 @@ RULES: dict[tuple[str, str], Rule] = {
     ("GET", "/v1/cdns"): Rule(
         summary="Other CDNs as this node sees them, those that get viewers first.", response=responses.Cdns
     ),
-    ("POST", "/v1/cdns"): Rule(
+    ("POST", "/v1/cdns"): _order(
         summary="Add, drain or remove another CDN on all nodes.",
-        role=Role.OPERATE,
-        status=202,
         request=requests.CdnRequest,
-        response=responses.Event,
-        errors=_EVENT_ERRORS,
         audited=("add", "drain", "remove", "reset", "role", "percent", "max_mbps"),
     ),
     ("GET", "/v1/keys"): Rule(
         summary="The gossip keys' ids and fingerprints, and the members that have them.",
         response=responses.Keys,
     ),
-    ("POST", "/v1/keys"): Rule(
+    ("POST", "/v1/keys"): _order(
         summary="Install a gossip key (by HTTPS or from this machine only), make it the primary key, or remove it.",
-        role=Role.OPERATE,
-        status=202,
         request=requests.KeyRequest,
-        response=responses.Event,
         errors=(403, *_EVENT_ERRORS),
         audited=("force",),  # a client may send a key where an id belongs
     ),
     ("GET", "/v1/signing-keys"): Rule(
         summary="The keys of signed URLs, the members that have them, and their sessions.", response=KeyList
     ),
-    ("POST", "/v1/signing-keys"): Rule(
+    ("POST", "/v1/signing-keys"): _order(
         summary="Add a public key for signed URLs on all nodes, or remove a key that no session uses.",
-        role=Role.OPERATE,
-        status=202,
         request=requests.SigningKeyRequest,
-        response=responses.Event,
-        errors=_EVENT_ERRORS,
         audited=("service", "force"),  # the event has the id; a client may send a secret
     ),
     ("GET", "/v1/audit"): Rule(
