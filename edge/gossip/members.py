@@ -5,6 +5,7 @@ import hashlib
 import random
 from bisect import insort
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 import msgspec
@@ -49,31 +50,23 @@ class Change(NamedTuple):
         return f"{name} refuted a suspicion or changed its record, and announced itself anew"
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class Peer:
     """A member, and what this node has measured about it."""
 
-    __slots__ = (
-        "clock_offset_s",
-        "digest",
-        "hidden",
-        "measured_rtt",
-        "member",
-        "partitioned",
-        "port_closed",
-        "status",
-        "status_since",
-    )
+    member: Member
+    status_since: float
+    measured_rtt: RttEstimator | None = None  # created by the first probe
+    clock_offset_s: float | None = None  # its wall clock minus ours, a moving mean
+    port_closed: bool = False  # ICMP port unreachable, and no datagram since: the process has ended
+    partitioned: bool = False  # lost in the current partition
+    hidden: bool = False  # gone, and removed by an operator (`edge.gossip.forgotten`)
+    status: Status = field(init=False)  # that of the record; but a partitioned member is not alive
+    digest: int = field(init=False)
 
-    def __init__(self, member: Member, now: float) -> None:
-        self.member = member
-        self.status_since = now
-        self.measured_rtt: RttEstimator | None = None  # created by the first probe
-        self.clock_offset_s: float | None = None  # its wall clock minus ours, a moving mean
-        self.port_closed = False  # ICMP port unreachable, and no datagram since: the process has ended
-        self.partitioned = False  # lost in the current partition
-        self.status = member.status  # that of the record; but a partitioned member is not alive
-        self.hidden = False  # gone, and removed by an operator (`edge.gossip.forgotten`)
-        self.digest = _digest(member)
+    def __post_init__(self) -> None:
+        self.status = self.member.status
+        self.digest = _digest(self.member)
 
     def update_status(self) -> None:
         """Set `status` after a change of `member` or `partitioned`."""

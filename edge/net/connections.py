@@ -11,7 +11,7 @@ import socket
 import ssl
 from collections import Counter
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
 from itertools import islice
 from typing import NamedTuple, cast
@@ -229,39 +229,23 @@ class ConnectionLimiter:
                 connection.close("stalled")
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class _Connection(asyncio.Protocol):
     """Passes everything to the HTTP protocol, and notes for how long the client has been slow."""
 
-    __slots__ = (
-        "_http",
-        "_limiter",
-        "_time",
-        "_transport",
-        "address",
-        "busy",
-        "client",
-        "has_header",
-        "header_bytes",
-        "header_since",
-        "opening",
-        "request_at",
-        "stalled_since",
-    )
-
-    def __init__(self, limiter: ConnectionLimiter, http: asyncio.Protocol, address: str) -> None:
-        self._limiter = limiter
-        self._http = http
-        self.address = address
-        self.client = ""  # for which it counts against the limit
-        self._transport: asyncio.Transport | None = None
-        self._time = asyncio.get_running_loop().time
-        self.header_bytes = 0
-        self.has_header = False  # it has arrived, but its request has not begun; what follows is the body
-        self.busy = False  # a request is in progress
-        self.request_at = 0.0  # the loop's time of the latest request
-        self.header_since = 0.0  # the loop's time since when a request's header is incomplete; 0: it is not
-        self.stalled_since = 0.0  # the loop's time since when the client does not read; 0: it does
-        self.opening: asyncio.Task[None] | None = None
+    _limiter: ConnectionLimiter
+    _http: asyncio.Protocol
+    address: str
+    client: str = ""  # for which it counts against the limit
+    header_bytes: int = 0
+    has_header: bool = False  # it has arrived, but its request has not begun; what follows is the body
+    busy: bool = False  # a request is in progress
+    request_at: float = 0.0  # the loop's time of the latest request
+    header_since: float = 0.0  # the loop's time since when a request's header is incomplete; 0: it is not
+    stalled_since: float = 0.0  # the loop's time since when the client does not read; 0: it does
+    opening: asyncio.Task[None] | None = None
+    _transport: asyncio.Transport | None = None
+    _time: Callable[[], float] = field(default_factory=lambda: asyncio.get_running_loop().time)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)

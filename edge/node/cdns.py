@@ -5,6 +5,7 @@ import logging
 import random
 import time
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -29,26 +30,20 @@ _JITTER = 0.1
 _HEALTHY = range(200, 400)
 
 
+@dataclass(eq=False, repr=False)
 class Cdns:
-    """The CDNs, and the keys of their tokens, which are read again when their files change.
+    """The CDNs, and the keys of their tokens, which are read again when their files change."""
 
-    Args:
-        on_event: called when a CDN goes up or down.
-        overlay: applies the changes of operators (`edge.node.routing.cdn_registry`).
-    """
+    on_event: Callable[[GossipEvent], None]  # called when a CDN goes up or down
+    # Applies the changes of operators (`edge.node.routing.cdn_registry`).
+    overlay: Callable[[tuple[Cdn, ...]], tuple[Cdn, ...]] = lambda cdns: cdns
 
-    def __init__(
-        self,
-        on_event: Callable[[GossipEvent], None],
-        overlay: Callable[[tuple[Cdn, ...]], tuple[Cdn, ...]] = lambda cdns: cdns,
-    ) -> None:
+    def __post_init__(self) -> None:
         self.selector = CdnSelector()
         self.services = ServiceTable()  # in the same file
         self.signers: dict[str, CdnSigner] = {}  # by name of the CDN
         self.key_files = FileWatcher()  # counts reloads and failures
-        self._on_event = on_event
         self.configured: tuple[Cdn, ...] = ()
-        self._overlay = overlay
 
     async def run(self) -> None:
         """Follow changes of the files and check the health of the CDNs, until cancelled."""
@@ -58,7 +53,7 @@ class Cdns:
 
     def refresh(self) -> None:
         """Use the CDNs as they are configured and changed now."""
-        self.selector.replace(self._overlay(self.configured))
+        self.selector.replace(self.overlay(self.configured))
 
     async def _follow_files(self) -> None:
         while True:
@@ -120,7 +115,7 @@ class Cdns:
         if state.healthy is not was_healthy:
             text = f"CDN {cdn.name} is {'up' if state.healthy else f'down: {problem}'}"
             event_type = GossipEvent if state.healthy else UrgentEvent
-            self._on_event(event_type("cdn", cdn.name, text, time.monotonic()))
+            self.on_event(event_type("cdn", cdn.name, text, time.monotonic()))
 
 
 def _read_key(cdn: Cdn, signers: dict[str, CdnSigner]) -> None:

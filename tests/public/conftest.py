@@ -20,6 +20,7 @@ from decide.views import node, view
 from edge.config import RoutingConfig
 from edge.model import Status
 from edge.public.routing.redirects import Routes
+from edge.public.viewers.geo import Locator
 from edge.state.overload.traffic import Traffic
 
 
@@ -37,7 +38,11 @@ class Site:
         self.traffic = Traffic()
         self.cluster = {name: node_of_zone(name) for name in ("pune", "delhi")}
         routes = Routes(
-            lambda: view(*self.cluster.values(), me="pune"), config, cache.services, random.Random(1)
+            lambda: view(*self.cluster.values(), me="pune"),
+            config,
+            cache.services,
+            random.Random(1),
+            locator=Locator(config),
         )
         self.public = public_server(cache, routes, config, self.traffic)
         self.server = RawTestServer(self.public.handle, host="127.0.0.1")

@@ -7,6 +7,7 @@ reports must still be in any report of the next seconds; a node whose count drop
 
 import math
 from collections import deque
+from dataclasses import dataclass, field
 from statistics import median
 from typing import NamedTuple
 
@@ -38,29 +39,22 @@ class LoadFloor(NamedTuple):
         return max(0, int(self.streams * (1 - (now - self.at) / _VIEWER_S)))
 
 
+@dataclass(slots=True, eq=False, repr=False)
 class LoadHistory:
     """Load reports of one process during the last seconds."""
 
-    __slots__ = (
-        "_maxima",
-        "_reports",
-        "_window_start",
-        "capacity",
-        "floor",
-        "generation",
-        "since",
-        "version",
-    )
+    since: float  # time of the first report
+    generation: int = 0  # start of the process, see `edge.model.generation_of`
+    version: int = -1  # of the latest report that was checked
+    capacity: int = 0  # the largest plausible one so far
+    floor: LoadFloor | None = None  # set while the node reports a sudden drop
+    _maxima: tuple[int, int] = (0, 0)  # most viewers in the current window and in the previous one
+    _window_start: float = field(init=False)
+    _reports: deque[tuple[float, int, int]] = field(init=False)
 
-    def __init__(self, now: float, generation: int = 0) -> None:
-        self.generation = generation  # start of the process, see `edge.model.generation_of`
-        self.since = now  # time of the first report
-        self.version = -1  # of the latest report that was checked
-        self.capacity = 0  # the largest plausible one so far
-        self.floor: LoadFloor | None = None  # set while the node reports a sudden drop
-        self._maxima = 0, 0  # most viewers in the current window and in the previous one
-        self._window_start = now
-        self._reports: deque[tuple[float, int, int]] = deque(maxlen=int(_VIEWER_S / CHECK_EVERY_S) + 2)
+    def __post_init__(self) -> None:
+        self._window_start = self.since
+        self._reports = deque(maxlen=int(_VIEWER_S / CHECK_EVERY_S) + 2)
 
     def check(self, report: Report[Load], cluster_median: float) -> Fault | None:
         """Add a report that is newer than all before, and return what is impossible about it, if anything.

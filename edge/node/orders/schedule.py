@@ -230,11 +230,9 @@ class Schedule:
         wall_ms = self.wall_ms()
         lead_s = self.config.prewarm_lead_s
         upcoming = [event for event in self.events if event.phase(wall_ms, lead_s) is EventPhase.PREPARING]
-        return (
-            event_capacity.budget_factor(upcoming, self.capacity(), self._view().own_zone)
-            if upcoming
-            else 1.0
-        )
+        if not upcoming:
+            return 1.0
+        return event_capacity.budget_factor(upcoming, self.capacity(), self._view().own_zone)
 
     async def run(self) -> None:
         """Call `update` in time for each phase of each event, until cancelled."""

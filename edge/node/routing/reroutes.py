@@ -34,9 +34,8 @@ class Rerouter:
     gossip: GossipNode  # has the reports of all nodes
     serving: Serving  # follows the reroutes
     events: DurableEvents  # distributes them
-    on_event: Callable[
-        [GossipEvent], None
-    ]  # called for each step, and when a path to this zone gets bad or good
+    # Called for each step, and when a path to this zone gets bad or good.
+    on_event: Callable[[GossipEvent], None]
 
     def __post_init__(self) -> None:
         self._zone = self.config.node.zone

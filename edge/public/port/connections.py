@@ -4,6 +4,7 @@ import ssl
 from collections import Counter
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack
+from dataclasses import dataclass
 from functools import partial
 from socket import socket
 
@@ -33,30 +34,22 @@ def idle_timeout_s(config: Config) -> float:
     return PROXIED_IDLE_S if has_http_proxy else IDLE_S
 
 
+@dataclass(eq=False, repr=False)
 class ViewerConnections:
-    """Accepts connections. Their number has a limit.
+    """Accepts connections. Their number has a limit."""
 
-    Args:
-        tls: the TLS settings for the next connection; None: no TLS.
-        is_proxy: whether an address is that of a proxy, which may use all connections.
-        idle_s: after which a connection without a request is closed.
-        in_memory: for how many connections there is memory; None: only open files limit them.
-    """
+    tls: Callable[[], ssl.SSLContext | None]  # the TLS settings for the next connection; None: no TLS
+    is_proxy: Callable[[str], bool]  # whether an address is that of a proxy, which may use all connections
+    idle_s: float = IDLE_S  # after which a connection without a request is closed
+    in_memory: int | None = None  # for how many connections there is memory; None: only open files limit them
 
-    def __init__(
-        self,
-        tls: Callable[[], ssl.SSLContext | None],
-        is_proxy: Callable[[str], bool],
-        idle_s: float = IDLE_S,
-        in_memory: int | None = None,
-    ) -> None:
-        self._idle_s = idle_s
+    def __post_init__(self) -> None:
         allow_open_files()
         limit = embedded_connections(read_machine())
-        limit = min(limit, in_memory or limit)
+        limit = min(limit, self.in_memory or limit)
         self.closed = Counter[str]()  # connections that were closed because of a limit, by reason
         self.connections = ConnectionLimiter(
-            "public", Limits(limit, limit // 2, KEEP_S), tls, self._on_refused, is_proxy
+            "public", Limits(limit, limit // 2, KEEP_S), self.tls, self._on_refused, self.is_proxy
         )
 
     def are_short(self, viewers: int) -> bool:
@@ -84,7 +77,7 @@ class ViewerConnections:
             handle,
             access_log=None,
             max_field_size=HEAD_MAX_BYTES,
-            keepalive_timeout=self._idle_s,
+            keepalive_timeout=self.idle_s,
             lingering_time=LINGER_S,
         )
         runner = web.ServerRunner(server, handle_signals=False, shutdown_timeout=close_s)

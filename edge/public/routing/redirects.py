@@ -10,6 +10,7 @@ the query, such as tokens and CMCD, are passed on to the node.
 import random
 import time
 from collections.abc import Callable
+from dataclasses import KW_ONLY, dataclass, field
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Any
@@ -76,70 +77,41 @@ _SECONDS = (1e-05, 2.5e-05, 5e-05, 0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005
 Routed = RouteAnswer | CdnAnswer | Refused
 
 
+@dataclass(eq=False, repr=False)
 class Routes:
-    """Sends viewers to nodes.
+    """Sends viewers to nodes."""
 
-    Args:
-        view: the current state of the cluster.
-        config: how to distribute viewers, and how to find their places.
-        services: the current ones.
-        rng: spreads the retries of refused viewers over time.
-        overload: knows how much room this node has; None: all sessions are admitted.
-        locator: finds the places of viewers; by default, from the files of `config`.
-        steering: how to distribute shards of viewers.
-        cdns: other CDNs, for viewers that no node takes.
-        observer: of the choices.
-        zone_url: the zone address of this node, if it has one.
-        keeps: whether this zone keeps a viewer of a place whom DNS has led here.
-        reroutes: the current ones.
-        on_redirect: gets node, viewer and monotonic time, when a viewer is sent to one certain node.
+    view: Callable[[], ClusterView]  # the current state of the cluster
+    config: RoutingConfig  # how to distribute viewers
+    services: ServiceIndex
+    rng: random.Random  # spreads the retries of refused viewers over time
+    _: KW_ONLY
+    locator: Locator  # finds the places of viewers
+    overload: Overload | None = None  # knows how much room this node has; None: all sessions are admitted
+    steering: SteeringPolicy | None = None  # how to distribute shards of viewers
+    cdns: CdnRedirects | None = None  # other CDNs, for viewers that no node takes
+    observer: Observer = NO_OBSERVER  # of the choices
+    zone_url: str = ""  # the zone address of this node, if it has one
+    # Whether this zone keeps a viewer of a place whom DNS has led here.
+    keeps: Callable[[Place], bool] = lambda _: False
+    reroutes: Reroutes = field(default_factory=dict)
+    # Gets node, viewer and monotonic time, when a viewer is sent to one certain node.
+    on_redirect: Callable[[str, str, float], None] = lambda *_: None
 
-    Raises:
-        ConfigError: a file that the settings name cannot be used.
-    """
-
-    def __init__(
-        self,
-        view: Callable[[], ClusterView],
-        config: RoutingConfig,
-        services: ServiceIndex,
-        rng: random.Random,
-        *,
-        overload: Overload | None = None,
-        locator: Locator | None = None,
-        steering: SteeringPolicy | None = None,
-        cdns: CdnRedirects | None = None,
-        observer: Observer = NO_OBSERVER,
-        zone_url: str = "",
-        keeps: Callable[[Place], bool] = lambda _: False,
-        reroutes: Reroutes | None = None,
-        on_redirect: Callable[[str, str, float], None] = lambda *_: None,
-    ) -> None:
-        self._overload = overload
-        self._reroutes = {} if reroutes is None else reroutes
-        self._keeps = keeps
-        self.zone_url = zone_url
-        self.router = Router(view, policy_from_config(config))
-        self.locator = locator or Locator(config)
-        self.shards = Shards(view, steering or SteeringPolicy())
+    def __post_init__(self) -> None:
+        self.router = Router(self.view, policy_from_config(self.config))
+        self.shards = Shards(self.view, self.steering or SteeringPolicy())
         self._sticky = StickyNodes(self.shards, self.locator)
-        self._services = services
-        self._cdns = cdns
-        self._observer = observer
         self.redirects: dict[str, int] = {}  # viewers, by the node they were sent to
         self.last_paths: dict[str, str] = {}  # for which a viewer was last sent to a node, by node
         self.unroutable = 0  # viewers who were refused because no node takes any
         self.refused = 0  # viewers who were refused because no node has room
         self.answer_seconds = Histogram(_SECONDS)
-        self._view = view
-        self._ttl_s = config.answer_ttl_s
-        self._rng = rng
-        self._on_redirect = on_redirect
 
     @property
     def cdn_needs(self) -> frozenset[Need]:
         """The needs for which there is another CDN."""
-        return self._cdns.selector.needs if self._cdns else frozenset()
+        return self.cdns.selector.needs if self.cdns else frozenset()
 
     @property
     def shares_viewers(self) -> bool:
@@ -148,7 +120,7 @@ class Routes:
 
     def this_node(self, now: float) -> ThisNode:
         """The room that this node has now."""
-        if (overload := self._overload) is None:
+        if (overload := self.overload) is None:
             return _UNCHECKED
         return ThisNode(
             overload.config.admission,
@@ -157,7 +129,7 @@ class Routes:
             overload.policy.level,
             overload.fair_kbps,
             self.zone_url,
-            self._cdns.selector.overflowing if self._cdns else (),
+            self.cdns.selector.overflowing if self.cdns else (),
         )
 
     def begin(
@@ -171,13 +143,13 @@ class Routes:
         now = time.monotonic()
         node = self.this_node(now)
         start = where_to_begin(session, node, self.router, now)
-        while self._cdns:
+        while self.cdns:
             # The selector remembers whether sessions overflow, for the hysteresis of the next decision.
             if Need.OVERFLOW in session.cdns and start.reason in (Reason.ROOM, Need.OVERFLOW):
-                self._cdns.selector.on_room(session_limit(session, node), found=start.reason is Reason.ROOM)
+                self.cdns.selector.on_room(session_limit(session, node), found=start.reason is Reason.ROOM)
             if not isinstance(start, AtCdn):
                 break
-            if answer := self._cdns.find(start.reason, request, target):
+            if answer := self.cdns.find(start.reason, request, target):
                 return answer
             # No CDN takes this viewer for that need, so the decision is made again without it.
             session = session._replace(cdns=session.cdns - {start.reason})
@@ -198,11 +170,11 @@ class Routes:
         except BadRouteRequestError as error:
             response = text_response(400, f"{error}\n", _CORS)
         else:
-            path = inside_target(self._services, request.host, fields.path)
+            path = inside_target(self.services, request.host, fields.path)
             query = route_query(path, self.locator.place(request, fields.place), fields.node, request.viewer)
             is_json = wants_json(request, fields)
             # Reroutes divide viewers by address. JSON may be for a program that asks on behalf of many viewers.
-            client = str(self._rng.random()) if is_json else request.address
+            client = str(self.rng.random()) if is_json else request.address
             query = self._rerouted(query, client)
             target = with_query(path, fields.rest)
             # A viewer who names their previous node has been admitted there.
@@ -246,7 +218,7 @@ class Routes:
         chosen, by_place = self._sticky.find(request)
         target = with_query(request.path_at_nodes, request.query)
         if chosen is None:
-            at_cdn = self._cdns.find(Need.FAILOVER, request, target) if self._cdns else None
+            at_cdn = self.cdns.find(Need.FAILOVER, request, target) if self.cdns else None
             return self._redirect(request, at_cdn or Refused(Reason.NO_NODE), target)
         is_marked_node = request.marks is not None and request.marks.node == chosen.node
         has_shard = request.shard is not None
@@ -276,16 +248,16 @@ class Routes:
 
     def refuse(self, refused: Refused) -> Response:
         """The 503 for a viewer who finds no node: because none takes viewers at all, or because all are full."""
-        if refused.reason is Reason.NO_NODE or self._overload is None:
+        if refused.reason is Reason.NO_NODE or self.overload is None:
             self.unroutable += 1
-            headers = {"Retry-After": str(self._rng.randint(*RETRY_AFTER_S)), **_NO_STORE}
+            headers = {"Retry-After": str(self.rng.randint(*RETRY_AFTER_S)), **_NO_STORE}
             response = text_response(503, f"{NO_NODE_AVAILABLE}\n", headers)
         else:
-            self._overload.warn_of_refusal()
-            wait_s = self._overload.config.admission.retry_after_s
+            self.overload.warn_of_refusal()
+            wait_s = self.overload.config.admission.retry_after_s
             headers = {
                 EXPOSE_HEADERS: f"{CORS[EXPOSE_HEADERS]}, Retry-After",
-                "Retry-After": str(retry_after_s(wait_s, self._rng)),
+                "Retry-After": str(retry_after_s(wait_s, self.rng)),
             }
             response = text_response(503, _FULL, headers)
             # Workers may give the next viewers the same refusal, unless another CDN might accept their tokens.
@@ -333,7 +305,7 @@ class Routes:
         place = self.locator.place_of_address(address, fields.place)
         query = route_query(fields.path, place, fields.node)
         explanation = self.router.explain(self._rerouted(query, address), time.monotonic())
-        reroute = self._reroutes.get((place.zone, place.isp))
+        reroute = self.reroutes.get((place.zone, place.isp))
         return {
             "query": {**query._asdict(), "path": fields.path},
             "answer": explanation.answer._asdict() if explanation.answer else None,
@@ -354,10 +326,10 @@ class Routes:
     ) -> Routed:
         """Let routing choose a node, and count the redirect. If that has no room, a new session goes elsewhere."""
         now = time.monotonic()
-        with self._observer.route(query.zone) as on_chosen:
+        with self.observer.route(query.zone) as on_chosen:
             chosen = self.router.table(now).route(query)
             on_chosen(chosen)
-        priority = self._overload.priority_of(query.path) if is_new and self._overload else Priority.LIVE
+        priority = self.overload.priority_of(query.path) if is_new and self.overload else Priority.LIVE
         session = Session(Way.ROUTED, query, is_new, priority, chosen, is_proxied, cdns=self.cdn_needs)
         found = self.begin(request, session, target)
         if isinstance(found, CdnAnswer | Refused):
@@ -368,7 +340,7 @@ class Routes:
             self.redirects[node] = self.redirects.get(node, 0) + 1
             if not self._has_zone_address(node):  # else the viewer may arrive at another node
                 self.last_paths[node] = query.path
-                self._on_redirect(node, query.viewer, now)
+                self.on_redirect(node, query.viewer, now)
         return found.answer
 
     def _was_led_here(self, place: Place, given: Place) -> bool:
@@ -376,19 +348,19 @@ class Routes:
 
         So does a viewer at a zone address whose place is unknown. `given` is what their query says of their place.
         """
-        reroute = self._reroutes.get((place.zone, place.isp))
+        reroute = self.reroutes.get((place.zone, place.isp))
         if reroute and reroute.used and (me := self._member()):
             return any(target.source == me.zone for target in reroute.used)
         if self.zone_url and not (place.zone or place.region):
             return True
-        return not (given.zone or given.region) and self._keeps(place)
+        return not (given.zone or given.region) and self.keeps(place)
 
     def _rerouted(self, query: RouteQuery, client: str) -> RouteQuery:
         """The query with the zone to which the viewer is rerouted, if they would else use a bad network path.
 
         A reroute moves the viewers of one place in groups, and `client` selects the group.
         """
-        reroute = self._reroutes.get((query.zone, query.isp))
+        reroute = self.reroutes.get((query.zone, query.isp))
         if reroute is None:
             return query
         table = self.router.table(time.monotonic())
@@ -401,7 +373,7 @@ class Routes:
         return query if new_zone == usual_zone else query._replace(zone=new_zone, region="")
 
     def _member(self) -> Member | None:
-        node = self._view().me
+        node = self.view().me
         return node.member if node else None
 
     def _has_zone_address(self, name: str) -> bool:
@@ -439,8 +411,9 @@ class Routes:
             node, url, reason = found
             if isinstance(found, RouteAnswer):
                 url += target
-            expires = datetime.now(UTC) + timedelta(seconds=self._ttl_s)
-            answer = {"node": node, "url": url, "reason": reason, "ttl_s": self._ttl_s}
+            ttl_s = self.config.answer_ttl_s
+            expires = datetime.now(UTC) + timedelta(seconds=ttl_s)
+            answer = {"node": node, "url": url, "reason": reason, "ttl_s": ttl_s}
             answer["expires"] = expires.isoformat(timespec="seconds").replace("+00:00", "Z")
         response.headers["Content-Type"] = "application/json"
         response.body = orjson.dumps(answer)

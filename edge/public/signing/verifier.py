@@ -1,7 +1,7 @@
 """Verifies and renews the tokens of one keys file. Each token is verified once and remembered until it expires."""
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 
 from edge.config import SigningConfig
 from edge.config.services import ServiceTable
@@ -133,31 +133,27 @@ class TokenVerifier:
         valid[token] = grant
 
 
+@dataclass(eq=False, repr=False)
 class Verifiers:
     """The verifiers of all keys files, which are read again when they change.
-
-    Args:
-        config: may name a keys file, and says which tokens are valid.
-        wall: seconds since 1970.
-        viewers: whose tokens each of them remembers at least.
-        reads_files: False: the keys come by `use_contents`.
 
     Raises:
         ConfigError: the keys file cannot be used.
     """
 
-    def __init__(
-        self, config: SigningConfig, wall: Callable[[], float], viewers: int, *, reads_files: bool = True
-    ) -> None:
-        self.config = config
-        self._wall = wall
-        self._viewers = viewers
+    config: SigningConfig  # may name a keys file, and says which tokens are valid
+    wall: Callable[[], float]  # seconds since 1970
+    viewers: int  # whose tokens each of them remembers at least
+    _: KW_ONLY
+    reads_files: bool = True  # False: the keys come by `use_contents`
+
+    def __post_init__(self) -> None:
         self.verified_elsewhere = 0  # by worker processes
         self._by_file: dict[KeysFile, TokenVerifier] = {}  # of all services so far
         self._in_use: set[str] = set()
         self.files = FileWatcher()
-        if config.keys_file and reads_files:
-            self._add(KeysFile(config.keys_file), "signing.keys_file")
+        if self.config.keys_file and self.reads_files:
+            self._add(KeysFile(self.config.keys_file), "signing.keys_file")
 
     @property
     def keys(self) -> int:
@@ -192,7 +188,7 @@ class Verifiers:
         """Take over the `contents` of another process."""
         for file, content in contents.items():
             if file not in self._by_file:
-                self._by_file[file] = TokenVerifier(file, file.path, self.config, self._wall, self._viewers)
+                self._by_file[file] = TokenVerifier(file, file.path, self.config, self.wall, self.viewers)
             if self._by_file[file].content != content:
                 self._by_file[file].use_keys(content)
 
@@ -222,6 +218,6 @@ class Verifiers:
         }
 
     def _add(self, file: KeysFile, field: str) -> None:
-        verifier = TokenVerifier(file, field, self.config, self._wall, self._viewers)
+        verifier = TokenVerifier(file, field, self.config, self.wall, self.viewers)
         self.files.add((file.path,), verifier.read_keys)
         self._by_file[file] = verifier

@@ -21,6 +21,7 @@ from edge.http.services import ServiceIndex
 from edge.public.parser import RequestParser
 from edge.public.routing.redirects import Routes
 from edge.public.server import PublicFeatures, PublicServer
+from edge.public.viewers.geo import Locator
 from edge.public.viewers.proxies import Proxies
 from edge.state.overload.traffic import Traffic
 from loadtest.checks.bench.gossip_feed import GossipFeed
@@ -34,7 +35,8 @@ async def serve(members: int, loads_per_s: float) -> None:
     settings = CacheSettings(origin="http://127.0.0.1:1")
     services, rng, routing = ServiceIndex(), random.Random(1), RoutingConfig()
     cache = EdgeCache(Origins(UpstreamClient("bench", settings, time.monotonic), services, rng))
-    parser, routes = RequestParser(services, Proxies(routing)), Routes(feed.node.view, routing, services, rng)
+    parser = RequestParser(services, Proxies(routing))
+    routes = Routes(feed.node.view, routing, services, rng, locator=Locator(routing))
     server = PublicServer(parser, cache, Traffic(), routes, PublicFeatures())
     runner = web.ServerRunner(web.Server(server.handle, access_log=None))
     await runner.setup()
