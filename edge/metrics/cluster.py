@@ -11,7 +11,7 @@ from edge.gossip import GossipNode
 from edge.metrics.families import counter, gauge, histogram, totals_of
 from edge.model import Status
 from edge.node.orders.keyring import KeyringManager
-from edge.state.view import ClusterView, Partition
+from edge.state.view import Partition
 from edge.wire.keys import key_id
 
 _DOUBTED_BELOW = 50  # of a reputation between 0 and 100
@@ -31,7 +31,9 @@ def cluster_metrics(node: GossipNode, cluster: str) -> Iterator[Metric]:
     count = Counter(peer.member.status for peer in view.nodes)
     members = {status.name.lower(): count[status] for status in Status}
     yield gauge("edge_members", "Known members, by status.", members, "status")
-    yield gauge("edge_streams", "Viewers of this node, as last sent to the cluster.", _viewers(view))
+    yield gauge(
+        "edge_streams", "Viewers of this node, as last sent to the cluster.", own.viewers if own else 0
+    )
     yield gauge(
         "edge_local_health_multiplier",
         "Lifeguard health score: 0 is healthy, higher means longer timeouts.",
@@ -43,10 +45,6 @@ def cluster_metrics(node: GossipNode, cluster: str) -> Iterator[Metric]:
         -cluster_clock_offset_s(view),
     )
     yield from partition_metrics(view.partition)
-
-
-def _viewers(view: ClusterView) -> int:
-    return me.viewers if (me := view.me) else 0
 
 
 def partition_metrics(partition: Partition | None) -> Iterator[Metric]:
@@ -81,23 +79,20 @@ def partition_metrics(partition: Partition | None) -> Iterator[Metric]:
 
 def datagram_metrics(node: GossipNode) -> Iterator[Metric]:
     """Datagrams sent, received and dropped."""
-    total = node.counters
-    yield counter("edge_gossip_datagrams_sent", "Datagrams sent.", total.datagrams_sent)
-    yield counter("edge_gossip_sent_bytes", "Bytes sent in datagrams, encrypted.", total.bytes_sent)
+    counters = node.counters
+    total = totals_of(counters, "edge_gossip_")
+    yield total("datagrams_sent", "Datagrams sent.")
+    yield counter("edge_gossip_sent_bytes", "Bytes sent in datagrams, encrypted.", counters.bytes_sent)
     yield counter(
-        "edge_gossip_payload_sent_bytes", "Payload bytes sent, before compression.", total.payload_bytes_sent
+        "edge_gossip_payload_sent_bytes",
+        "Payload bytes sent, before compression.",
+        counters.payload_bytes_sent,
     )
-    yield counter(
-        "edge_gossip_datagrams_received",
-        "Datagrams received, including invalid ones.",
-        total.datagrams_received,
-    )
-    yield counter("edge_gossip_received_bytes", "Bytes received in datagrams.", total.bytes_received)
-    yield counter("edge_gossip_dropped", "Received datagrams that were dropped.", total.dropped, "reason")
-    yield counter(
-        "edge_gossip_oversize", "Records too large for a datagram; they were not forwarded.", total.oversize
-    )
-    yield counter("edge_gossip_misdirected", "Probes for another node at this address.", total.misdirected)
+    yield total("datagrams_received", "Datagrams received, including invalid ones.")
+    yield counter("edge_gossip_received_bytes", "Bytes received in datagrams.", counters.bytes_received)
+    yield total("dropped", "Received datagrams that were dropped.")
+    yield total("oversize", "Records too large for a datagram; they were not forwarded.")
+    yield total("misdirected", "Probes for another node at this address.")
     yield gauge("edge_gossip_sessions", "Sender sessions remembered against replays.", node.sessions)
 
 
@@ -114,14 +109,9 @@ def probe_metrics(node: GossipNode) -> Iterator[Metric]:
     yield total("names_refused", "Records of new members refused because their address has too many names.")
     yield total("late_timers", "Pauses of this process of 0.25 s or more.")
     yield total("events_lost", "Events discarded because they were not read in time.")
-    yield counter(
-        "edge_gossip_members_refused", "Members refused because the table was full.", node.members_refused
-    )
-    yield counter(
-        "edge_gossip_bad_addresses",
-        "Member records with an invalid address or URL, which is not used.",
-        node.bad_addresses,
-    )
+    total = totals_of(node, "edge_gossip_")
+    yield total("members_refused", "Members refused because the table was full.")
+    yield total("bad_addresses", "Member records with an invalid address or URL, which is not used.")
     yield histogram(
         "edge_gossip_propagation_seconds",
         "Age of other nodes' data when it first arrives: load reports (regular) or durable events (urgent).",
@@ -202,11 +192,10 @@ def key_metrics(keyring: KeyringManager) -> Iterator[Metric]:
         "1 while a key change waits for members to confirm it.",
         0 if keys.is_rotated else 1,
     )
-    yield counter("edge_keys_reloads", "Times a changed keys file was loaded.", keyring.reloads)
-    yield counter(
-        "edge_keys_failures", "Changed keys files and key commands that were rejected.", keyring.failures
-    )
-    yield counter("edge_keys_command_failures", "Key commands that were rejected.", keyring.command_failures)
+    total = totals_of(keyring, "edge_keys_")
+    yield total("reloads", "Times a changed keys file was loaded.")
+    yield total("failures", "Changed keys files and key commands that were rejected.")
+    yield total("command_failures", "Key commands that were rejected.")
 
 
 def trust_metrics(node: GossipNode) -> Iterator[Metric]:
@@ -238,13 +227,9 @@ def trust_metrics(node: GossipNode) -> Iterator[Metric]:
         sum(bool(peer.member.proof) for peer in nodes),
     )
     yield counter("edge_signatures_made", "Times this node signed its own record.", signatures.signed)
-    yield counter("edge_signatures_verified", "Records with a valid signature.", signatures.verified)
-    yield counter(
-        "edge_signatures_refused",
-        "Records refused because their owner did not sign them.",
-        signatures.refused,
-        "reason",
-    )
+    total = totals_of(signatures, "edge_signatures_")
+    yield total("verified", "Records with a valid signature.")
+    yield total("refused", "Records refused because their owner did not sign them.")
     yield counter(
         "edge_signatures_ahead",
         "Suspicions of a newer record than the signed one known here; the newer record was requested.",

@@ -10,7 +10,7 @@ from edge.gossip import GossipNode
 from edge.kubernetes import orders
 from edge.kubernetes.platform import Kubernetes
 from edge.kubernetes.watch import REASONS
-from edge.metrics.families import counter, gauge
+from edge.metrics.families import counter, gauge, totals_of
 from edge.node.orders.event_handlers import EventHandlers
 from edge.node.orders.events import DurableEvents
 from edge.node.orders.schedule import Schedule
@@ -180,13 +180,11 @@ def kubernetes_metrics(kubernetes: Kubernetes) -> Iterator[Metric]:
     """Discovery by EndpointSlices, and Events on the pod."""
     watch = kubernetes.watch
     endpoints = kubernetes.pods
-    writer = kubernetes.event_writer
     errors = {reason: watch.errors[reason] for reason in REASONS}
     yield gauge("edge_kubernetes_endpoints", "Pods in the EndpointSlices.", len(endpoints.addresses))
-    yield counter("edge_kubernetes_lists", "List requests for EndpointSlices.", watch.lists)
-    yield counter(
-        "edge_kubernetes_watches", "Watches of EndpointSlices started, including renewals.", watch.watches
-    )
+    total = totals_of(watch, "edge_kubernetes_")
+    yield total("lists", "List requests for EndpointSlices.")
+    yield total("watches", "Watches of EndpointSlices started, including renewals.")
     yield counter("edge_kubernetes_errors", "Failed list and watch requests.", errors, "reason")
     yield counter(
         "edge_kubernetes_order_errors",
@@ -200,9 +198,6 @@ def kubernetes_metrics(kubernetes: Kubernetes) -> Iterator[Metric]:
         "Suspected members declared gone because their pod was deleted.",
         kubernetes.confirmed_suspicions,
     )
-    yield counter("edge_kubernetes_events_written", "Events written to the pod.", writer.written)
-    yield counter(
-        "edge_kubernetes_events_dropped",
-        "Events not written to the pod because they were too many or too old.",
-        writer.dropped,
-    )
+    total = totals_of(kubernetes.event_writer, "edge_kubernetes_events_")
+    yield total("written", "Events written to the pod.")
+    yield total("dropped", "Events not written to the pod because they were too many or too old.")
