@@ -23,13 +23,8 @@ from edge.state.orders.revocations import REVOKED_FOR_MAX_S
 
 _NAME_MAX = 63
 _URL_MAX = 8192  # with a token
-_SECRET = (
-    "install",
-    "use",
-    "remove",
-    "tokens",
-    "subscribers",
-)  # may contain a secret, so an error does not repeat the value
+# These may contain a secret, so an error does not repeat the value.
+_SECRET = ("install", "use", "remove", "tokens", "subscribers")
 
 
 def _seconds(maximum: int) -> Meta:

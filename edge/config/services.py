@@ -30,11 +30,8 @@ _NAME_AND_PORT = re.compile(r"[A-Za-z0-9-]{1,63}(\.[A-Za-z0-9-]{1,63})*(:[0-9]+)
 # What the items of these fields are: their pattern, their name, and an example.
 ITEMS = {
     "hosts": (re.compile(r"(\*\.)?[a-z0-9-]+(\.[a-z0-9-]+)*"), "host name in lower case", "*.example.com"),
-    "paths": (
-        re.compile(r"/[A-Za-z0-9._~/-]*"),
-        "path prefix",
-        "/live/",
-    ),  # copied into nginx's configuration
+    # Paths are copied into nginx's configuration.
+    "paths": (re.compile(r"/[A-Za-z0-9._~/-]*"), "path prefix", "/live/"),
     "forward_headers": (re.compile(r"[A-Za-z0-9-]+"), "name of a header field", "X-Playback-Session-Id"),
     "cors_sites": (  # also copied there
         re.compile(r"[a-z][a-z0-9-]{0,31}://(\*\.)?[a-z0-9-]{1,63}(\.[a-z0-9-]{1,63}){0,8}(:[0-9]{1,5})?"),

@@ -40,9 +40,8 @@ _NAME_IN_QUESTION = b"\xc0\x0c"
 _HEADER = struct.Struct("!6H")  # id, flags, and the numbers of entries in four sections
 _PAIR = struct.Struct("!HH")  # type and class of a question; code and size of an option
 _RECORD = struct.Struct("!HHIH")  # type, class, TTL, size
-_OPT_RECORD = struct.Struct(
-    "!BHHBBHH"
-)  # empty name, type, UDP size, upper bits of the code, version, flags, size
+# Empty name, type, UDP size, upper bits of the code, version, flags, size
+_OPT_RECORD = struct.Struct("!BHHBBHH")
 _SUBNET = struct.Struct("!HBB")  # family, prefix length, scope
 
 Name = tuple[bytes, ...]  # labels in lower case

@@ -76,9 +76,8 @@ class Copier:
 
     def __post_init__(self) -> None:
         self._name = self.gossip.member.name
-        self._given = BoundedDict[_Duty, int](
-            _GIVEN_MAX
-        )  # `RecordStore.changes` up to which the keeper has all
+        # `RecordStore.changes` up to which the keeper has all
+        self._given = BoundedDict[_Duty, int](_GIVEN_MAX)
         self._failing: set[str] = set()  # members that took no offer; others are keepers in their place
         self.queries.handlers[_OFFER] = self._take
         self.queries.handlers[_FETCH] = self._give

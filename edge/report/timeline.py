@@ -18,11 +18,8 @@ from edge.report.records import ORDER, PURGE, WORST, Event
 from edge.report.schema import Entry
 from edge.report.wording import duration, listed
 
-_ENDS = {
-    "released": "quarantined",
-    "storm-over": "storm",
-    "clock-ok": "clock",
-}  # with the kinds that they end
+# Kinds of events, with the kinds that they end.
+_ENDS = {"released": "quarantined", "storm-over": "storm", "clock-ok": "clock"}
 # Faults of a subject, which last until an event about it is no fault.
 _OF_SUBJECT = ("origin", "cut-off", "cdn", "stream", "balancer", "nginx", "nginx-status", "state")
 _OTHERS = ("monsoon", "shortage", "quality", "path", "reroute", "cluster-key", "conflict", "purges")

@@ -230,9 +230,8 @@ class SteeringApi:
         """
         preferred = steering.pathways[0].url
         if manifest_id.format == "dash" and not manifest_id.is_start:
-            server = (
-                self._server or preferred
-            )  # dash.js would resolve a mere path against the URL of its page
+            # dash.js would resolve a mere path against the URL of its page.
+            server = self._server or preferred
         elif is_detached:
             server = preferred  # the player needs that connection anyway
         else:

@@ -32,9 +32,8 @@ FIELD = "signing.keys_file"
 KEYS_MAX = 16
 SECRET_BYTES = 32  # minimum for HS256 (RFC 7518 §3.2)
 ALGORITHMS = {"oct": "HS256", "EC": "ES256", "OKP": "EdDSA"}
-_JWE_ALGORITHM = re.compile(
-    r"dir|A\d{3}(GCM|KW|CBC).*|(ECDH-ES|RSA-OAEP|RSA1_5|PBES2).*"
-)  # RFC 7518 §4.1, §5.1
+# RFC 7518 §4.1, §5.1
+_JWE_ALGORITHM = re.compile(r"dir|A\d{3}(GCM|KW|CBC).*|(ECDH-ES|RSA-OAEP|RSA1_5|PBES2).*")
 _HINT = "create a key with `edge keygen --jwks HS256`"
 
 

@@ -98,9 +98,8 @@ class Seals:
             purpose = repr(("edge seal", name, service and service.hosts, config.issuers, config.audience))
             verifier = verifiers.pop()
             if verifier.file.format != RFC_9246:
-                if any(
-                    requirement.service != service for requirement in rules.values() if requirement
-                ):  # see `Rule.is_closed`
+                # See `Rule.is_closed`.
+                if any(requirement.service != service for requirement in rules.values() if requirement):
                     continue
                 purpose += verifier.file.format
             if any(options := verifier.file.options):  # expiry and subscriber in a seal follow from them

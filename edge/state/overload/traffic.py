@@ -51,9 +51,8 @@ class HotSegments:
             if len(self._sums) >= 2 * self._capacity:
                 self._shrink(now)
             requests = self._sums[path] = DecayingSum()
-            requests.add(
-                self._floor.rate(now) * RATE_TAU_S, now
-            )  # begin at the highest rate that was removed
+            # Begin at the highest rate that was removed.
+            requests.add(self._floor.rate(now) * RATE_TAU_S, now)
             if self._needs_clients or "?" in path:
                 self._few_clients[path] = set()
         requests.add(float(count), now)
