@@ -15,19 +15,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
+from edge.cache.disk import layout
 from edge.cache.disk.body import FileBody
-from edge.cache.disk.layout import (
-    META_OFFSET,
-    STALE_OFFSET,
-    DamagedError,
-    Meta,
-    build_header,
-    digest,
-    parse_fixed_header,
-    parse_meta,
-    size_on_disk,
-    stale_field,
-)
 from edge.cache.disk.workers import Workers
 
 _FIRST_READ_BYTES = 4096  # enough for most headers
@@ -39,7 +28,7 @@ _NAME_DIGITS = 16
 class ObjectHeader(NamedTuple):
     """The part of a file before the body, with its digest checked."""
 
-    meta: Meta
+    meta: layout.Meta
     stale_from: float  # wall clock; infinite unless a soft purge matched it
     body_at: int  # offset
     body_bytes: int
@@ -48,7 +37,7 @@ class ObjectHeader(NamedTuple):
     @property
     def size_bytes(self) -> int:
         """The space that the file takes on disk."""
-        return size_on_disk(self.body_at - META_OFFSET, self.body_bytes)
+        return layout.size_on_disk(self.body_at - layout.META_OFFSET, self.body_bytes)
 
 
 class Files:
@@ -100,11 +89,11 @@ class Files:
             OSError: the disk is full or fails. Nothing is left of the file.
         """
         temporary = f"{self._temporary}/{serial:0{_NAME_DIGITS}x}"
-        body_digest = body.digest if isinstance(body, FileBody) else digest((body,))
+        body_digest = body.digest if isinstance(body, FileBody) else layout.digest((body,))
         fd = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600)
         try:
             try:
-                write_all(fd, build_header(meta, len(body), body_digest) + meta)
+                write_all(fd, layout.build_header(meta, len(body), body_digest) + meta)
                 for piece in _pieces(body) if isinstance(body, FileBody) else (body,):
                     write_all(fd, piece)
             finally:
@@ -125,7 +114,7 @@ class Files:
         except FileNotFoundError:
             return
         try:
-            os.pwrite(fd, stale_field(stale_from), STALE_OFFSET)
+            os.pwrite(fd, layout.stale_field(stale_from), layout.STALE_OFFSET)
         except OSError:
             self.remove(serial)
         finally:
@@ -164,16 +153,16 @@ class Files:
             header = _read_header(fd)
             if header.body_bytes < stream_from:
                 body = _read(fd, header.body_bytes, header.body_at)
-                if digest((body,)) != header.body_digest:
-                    raise DamagedError("the body is damaged")
+                if layout.digest((body,)) != header.body_digest:
+                    raise layout.DamagedError("the body is damaged")
                 return header, body
             on_disk = FileBody(
                 os.dup(fd), header.body_at, header.body_bytes, header.body_digest, self._streams
             )
         finally:
             os.close(fd)
-        if verify and digest(_pieces(on_disk)) != header.body_digest:
-            raise DamagedError("the body is damaged")
+        if verify and layout.digest(_pieces(on_disk)) != header.body_digest:
+            raise layout.DamagedError("the body is damaged")
         return header, on_disk
 
 
@@ -199,15 +188,15 @@ def _parse_name(name: str) -> int | None:
 
 def _read_header(fd: int) -> ObjectHeader:
     start = os.pread(fd, _FIRST_READ_BYTES, 0)
-    fixed = parse_fixed_header(start)
+    fixed = layout.parse_fixed_header(start)
     if os.fstat(fd).st_size != fixed.file_bytes:
-        raise DamagedError("the file has the wrong length")
-    meta = start[META_OFFSET : META_OFFSET + fixed.meta_bytes]
+        raise layout.DamagedError("the file has the wrong length")
+    meta = start[layout.META_OFFSET : layout.META_OFFSET + fixed.meta_bytes]
     if len(meta) < fixed.meta_bytes:
-        meta = _read(fd, fixed.meta_bytes, META_OFFSET)
-    body_at = META_OFFSET + fixed.meta_bytes
+        meta = _read(fd, fixed.meta_bytes, layout.META_OFFSET)
+    body_at = layout.META_OFFSET + fixed.meta_bytes
     return ObjectHeader(
-        parse_meta(start, meta), fixed.stale_from, body_at, fixed.body_bytes, fixed.body_digest
+        layout.parse_meta(start, meta), fixed.stale_from, body_at, fixed.body_bytes, fixed.body_digest
     )
 
 
@@ -225,7 +214,7 @@ def _read(fd: int, size: int, first: int) -> bytes:
     while len(content) < size:
         more = os.pread(fd, size - len(content), first + len(content))
         if not more:
-            raise DamagedError("the file has the wrong length")
+            raise layout.DamagedError("the file has the wrong length")
         content += more
     return content
 

@@ -24,18 +24,7 @@ from edge.http_client import ClientTls
 from edge.model import ConfigError
 from edge.net.tls import NamedFile, client_context
 from edge.nginx.folders import worker_of
-from edge.nginx.workers.messages import (
-    Order,
-    PurgeOrder,
-    Setup,
-    Snapshot,
-    StreamMoved,
-    StreamNames,
-    TrackLinks,
-    Update,
-    Watched,
-    WorkerReport,
-)
+from edge.nginx.workers import messages
 from edge.public.origins.peers import FillSources, PeerAuth
 from edge.public.overload.caps import CapEnforcer
 from edge.public.overload.ladders import VariantIndex
@@ -57,8 +46,8 @@ class WorkerCache:
 
     def __init__(
         self,
-        setup: Setup,
-        update: Update,
+        setup: messages.Setup,
+        update: messages.Update,
         observer: Observer,
         report_now: Callable[[], None],
         listeners: Listeners,
@@ -68,7 +57,7 @@ class WorkerCache:
         self.number = setup.number
         self.report_now = report_now
         self.rules = update.rules
-        self.snapshot = Snapshot(**update.changed)
+        self.snapshot = messages.Snapshot(**update.changed)
         self._config = config
         self._settings = replace(setup.settings, disk_path="") if setup.number else setup.settings
         self._tls = ClientTls(name=config.public.tls_peer_name or None)
@@ -92,7 +81,7 @@ class WorkerCache:
             listeners=listeners._replace(on_moved=self._on_moved),
         )
         self.enforcer = CapEnforcer(config.node.name, self.snapshot.caps, VariantIndex())
-        self._moves: list[StreamMoved] = []
+        self._moves: list[messages.StreamMoved] = []
         self._recorded = 0
         self._stuck: tuple[float, dict[str, tuple[str, Stuck]]] = (-math.inf, {})  # with the time
         self._live: tuple[float, list[str]] = (-math.inf, [])
@@ -128,7 +117,7 @@ class WorkerCache:
         """Whether the stream of a playlist is stuck, at whichever worker."""
         return self.cache.streams.name_of(playlist) in self.snapshot.stuck_streams
 
-    def update(self, update: Update) -> None:
+    def update(self, update: messages.Update) -> None:
         """Follow the rules and the snapshot in a message."""
         cache = self.cache
         changed = update.changed
@@ -153,20 +142,20 @@ class WorkerCache:
         for name in levels | snapshot.log_levels if "log_levels" in changed else ():
             logging.getLogger(name).setLevel(snapshot.log_levels.get(name, logging.NOTSET))
 
-    def carry_out(self, order: Order) -> None:
+    def carry_out(self, order: messages.Order) -> None:
         """Do what an order means for the cache."""
         cache = self.cache
         match order:
-            case PurgeOrder():
+            case messages.PurgeOrder():
                 self._purge(order)
             case PurgeLog():
                 cache.purges.take_over(order)
-            case StreamNames(names):
+            case messages.StreamNames(names):
                 for path, name in names.items():
                     cache.streams.on_name(path, name)
-            case TrackLinks(links):
+            case messages.TrackLinks(links):
                 cache.add_links(links)
-            case StreamMoved(stream, moved):
+            case messages.StreamMoved(stream, moved):
                 # The worker that fills the playlist renews or ends the move.
                 known = cache.streams.moved.get(stream)
                 playlist = moved.move.playlist
@@ -174,11 +163,11 @@ class WorkerCache:
                     known and known.is_own and known.move.playlist == playlist
                 )
                 cache.streams.follow(stream, moved._replace(is_own=moved.is_own and fills_it))
-            case Watched(requests):
+            case messages.Watched(requests):
                 for folder in requests:
                     cache.live.on_viewer_request(folder)
 
-    def add_to(self, report: WorkerReport) -> None:
+    def add_to(self, report: messages.WorkerReport) -> None:
         """Enter what has happened since the last report."""
         if (now := time.monotonic()) >= self._stuck[0] + _STUCK_EVERY_S or self._moves:
             self._stuck = (now, self.cache.stuck_streams())
@@ -192,7 +181,7 @@ class WorkerCache:
         report.recorded = self._recorded
         report.moves, self._moves = self._moves, []
 
-    def _purge(self, order: PurgeOrder) -> None:
+    def _purge(self, order: messages.PurgeOrder) -> None:
         if order.made_by != self.number:
             self.cache.purge(order.purge, order.ident, order.issued_s)
         if order.purge.soft and not order.ident:  # a stream may have other numbers now
@@ -204,7 +193,7 @@ class WorkerCache:
         self._recorded = number
 
     def _on_moved(self, stream: str, moved: Moved) -> None:
-        self._moves.append(StreamMoved(stream, moved))
+        self._moves.append(messages.StreamMoved(stream, moved))
         self.report_now()
 
     def _read_authorities(self) -> None:

@@ -20,16 +20,7 @@ from edge.decide.origins.link import LinkReport
 from edge.decide.origins.sightings import Stuck
 from edge.decide.origins.stream_checks import CHECK_MAX_S, StreamCheck
 from edge.nginx.folders import worker_of
-from edge.nginx.workers.messages import (
-    CheckStream,
-    Order,
-    Prewarm,
-    PurgeOrder,
-    StreamMoved,
-    StreamNames,
-    TrackLinks,
-    WorkerReport,
-)
+from edge.nginx.workers import messages
 from edge.nginx.workers.pool import WorkerPool
 from edge.state.smoothing import DecayingSum
 
@@ -46,7 +37,7 @@ class WorkerCaches(NodeCache):
 
     def __init__(self, origins: Origins, config: Config, workers: WorkerPool, listeners: Listeners) -> None:
         listeners = listeners._replace(
-            on_moved=lambda stream, moved: workers.tell(StreamMoved(stream, moved))
+            on_moved=lambda stream, moved: workers.tell(messages.StreamMoved(stream, moved))
         )
         super().__init__(origins, config.monsoon, time.time, listeners)
         self.workers = workers
@@ -56,7 +47,7 @@ class WorkerCaches(NodeCache):
         self._earlier_evictions = Counter[str]()  # of workers that have ended, by tier
         # A purge takes effect in memory before the next request. But one that a worker has not written to the journal
         # of the disk tier has to be repeated for its successor. `backlog` bounds them.
-        self._unrecorded = deque[tuple[PurgeOrder, list[Callable[[], None]]]]()
+        self._unrecorded = deque[tuple[messages.PurgeOrder, list[Callable[[], None]]]]()
 
     @property
     def backlog(self) -> int:
@@ -74,7 +65,7 @@ class WorkerCaches(NodeCache):
         """See `PurgeBackend.purge`; the objects are counted later. The worker `made_by` has applied it already."""
         self.counters.purges += 1
         self.purges.add(purge, self._clock(), issued_s)
-        order = PurgeOrder(self.counters.purges, purge, ident, issued_s, made_by)
+        order = messages.PurgeOrder(self.counters.purges, purge, ident, issued_s, made_by)
         if self._has_disk:
             self._unrecorded.append((replace(order, made_by=None), []))
         self.workers.tell(order)
@@ -84,13 +75,13 @@ class WorkerCaches(NodeCache):
     async def prewarm(self, target: str, options: PrewarmOptions = DEFAULT_PREWARM) -> PrewarmResult:
         """See `NodeCache.prewarm`. nginx gets a copy."""
         worker = worker_of(target, self.workers.filling)
-        result = await self.workers.call(worker, Prewarm(target, options), _PREWARM_MAX_S)
+        result = await self.workers.call(worker, messages.Prewarm(target, options), _PREWARM_MAX_S)
         return result or PrewarmResult(0, reason=Failure.CLOSING.value)
 
     async def check_stream(self, path: str) -> StreamCheck:
         """See `NodeCache.check_stream`."""
         worker = worker_of(path, self.workers.filling)
-        result = await self.workers.call(worker, CheckStream(path), CHECK_MAX_S + 1)
+        result = await self.workers.call(worker, messages.CheckStream(path), CHECK_MAX_S + 1)
         return result or StreamCheck(path, "the worker process has not answered")
 
     def figures(self) -> Figures:
@@ -128,7 +119,7 @@ class WorkerCaches(NodeCache):
         """See `NodeCache.add_links`."""
         if links:
             super().add_links(links)
-            self.workers.tell(TrackLinks(links))
+            self.workers.tell(messages.TrackLinks(links))
 
     def shares(self) -> list[float]:
         """Each worker's share of the memory, and of what nginx may write."""
@@ -138,25 +129,25 @@ class WorkerCaches(NodeCache):
         shares = (_EQUAL_SHARE / filling + (1 - _EQUAL_SHARE) * rate / sum(rates) for rate in rates)
         return [round(share * _SHARE_STEPS) / _SHARE_STEPS for share in shares]
 
-    def first_orders(self) -> list[Order]:
+    def first_orders(self) -> list[messages.Order]:
         """What a worker that starts has missed."""
-        moves = [StreamMoved(stream, moved) for stream, moved in self.streams.moved.items()]
+        moves = [messages.StreamMoved(stream, moved) for stream, moved in self.streams.moved.items()]
         return [
             self.purges,
-            StreamNames(dict(self.streams.names)),
-            TrackLinks(dict(self.streams.tracks.links)),
+            messages.StreamNames(dict(self.streams.names)),
+            messages.TrackLinks(dict(self.streams.tracks.links)),
             *moves,
             *(order for order, _ in self._unrecorded),
         ]
 
-    def add(self, worker: int, report: WorkerReport) -> None:
+    def add(self, worker: int, report: messages.WorkerReport) -> None:
         """Count a report of the worker with a number."""
         assert report.cache
         self._tiers[worker] = report.figures.tiers
         self._filled[worker].add(report.cache.counters.get("filled_bytes", 0), self._clock())
         self.lag_s = max(latest.lag_s for latest in self.workers.reports.values())
         if names := add_report(self, worker, report.cache):
-            self.workers.tell(StreamNames(names))
+            self.workers.tell(messages.StreamNames(names))
         for order in report.moves:
             self.streams.follow(order.stream, order.moved)
             self.workers.tell(order)

@@ -19,21 +19,10 @@ from edge.nginx.revoked import RevokedFiles
 from edge.nginx.routes import RouteCache
 from edge.nginx.services import ServicesFile
 from edge.nginx.vouching import Vouching
+from edge.nginx.workers import messages
 from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.channel import Call
 from edge.nginx.workers.leases import final_lease
-from edge.nginx.workers.messages import (
-    Ask,
-    BeginSession,
-    LargeFile,
-    MayBeStale,
-    NewContent,
-    Order,
-    Restart,
-    Rules,
-    Snapshot,
-    WorkerReport,
-)
 from edge.nginx.workers.snapshots import Snapshots
 from edge.nginx.workers.totals import Totals
 from edge.nginx.workers.volume import Volume
@@ -61,18 +50,18 @@ class Coordinator:
     vouching: Vouching
     decider: Callable[[], Decider]
 
-    def rules(self) -> Rules:
+    def rules(self) -> messages.Rules:
         """The current ones."""
         return self.snapshots.rules(
             self.services, self.vouching, is_volume_full=self.volume.limiter.is_volume_full
         )
 
-    def snapshot(self) -> Snapshot:
+    def snapshot(self) -> messages.Snapshot:
         """The current one. Workers know revocations only by their files."""
         gate = replace(self.decider().snapshot(), may_be_outdated=not self.revoked.is_current)
         return self.snapshots.take(self.volume.usage, gate)
 
-    def first_orders(self) -> list[Order]:
+    def first_orders(self) -> list[messages.Order]:
         """What a worker that starts has missed."""
         return self.caches.first_orders()
 
@@ -81,7 +70,7 @@ class Coordinator:
         self.nginx.add(write)
         self.volume.limiter.count_write(write.size_bytes)
 
-    def on_report(self, worker: int, report: WorkerReport) -> None:
+    def on_report(self, worker: int, report: messages.WorkerReport) -> None:
         """A worker has reported."""
         self.nginx.pending_writes.on_sent(report.sent, time.monotonic())
         self.totals.add(worker, report)
@@ -90,28 +79,28 @@ class Coordinator:
     def on_end(self, worker: int) -> None:
         """A worker has ended."""
         self.nginx.pending_writes.on_worker_end(worker, time.monotonic())
-        self.totals.add(worker, WorkerReport())
+        self.totals.add(worker, messages.WorkerReport())
         self.caches.on_end(worker)
 
     async def on_call(self, worker: int, call: Call[Any]) -> object:
         """The result of a worker's call."""
         self.caches.workers.read_writes()
         match call:
-            case Ask():
+            case messages.Ask():
                 return await self._answer(call)
-            case BeginSession():
+            case messages.BeginSession():
                 return await self._begin_session(call)
-            case MayBeStale(key, is_deleted):
+            case messages.MayBeStale(key, is_deleted):
                 if (may_be_stale := self.nginx.may_be_stale(key)) and is_deleted:
                     self.nginx.index.drop(key)  # also removes the file, soon
                 return may_be_stale
-            case LargeFile(target, ""):
+            case messages.LargeFile(target, ""):
                 self.large_files.remove(target)
-            case LargeFile(target, tag):
+            case messages.LargeFile(target, tag):
                 await self.large_files.add(target, tag)
-            case Restart(purge):
+            case messages.Restart(purge):
                 self.caches.listeners.announce_restart(purge)
-            case NewContent(purge):
+            case messages.NewContent(purge):
                 if purge.soft:  # other workers may have such objects
                     self.caches.purge(purge, made_by=worker)
                 self.caches.listeners.on_new_content(purge)
@@ -139,7 +128,7 @@ class Coordinator:
         self.caches.workers.read_writes()
         return self.nginx.may_be_stale(with_variant(request.key.target, fill.variant))
 
-    async def _answer(self, call: Ask) -> Response | Literal[Outcome.SERVE]:
+    async def _answer(self, call: messages.Ask) -> Response | Literal[Outcome.SERVE]:
         request = call.request
         with self.observer.request(request) as on_response:
             if (response := await self.decider().ask(request, call.questions)) is None:
@@ -151,7 +140,7 @@ class Coordinator:
         self.totals.register(response.lease)
         return response
 
-    async def _begin_session(self, call: BeginSession) -> Admission | Response:
+    async def _begin_session(self, call: messages.BeginSession) -> Admission | Response:
         result = await self.admit(call.request, call.start)
         self.totals.register(result.lease)
         if self.snapshots.has_new_ladders:

@@ -21,19 +21,11 @@ from edge.nginx.headers import REPLACED_BY_STALE, Now, forbid_storing, reason_no
 from edge.nginx.keys import PERSONAL, SLICE, NginxFill, with_variant
 from edge.nginx.prefetch import Prefetcher, SegmentRequests
 from edge.nginx.protocol import ASK_NODE, CACHE_FILL, IS_LARGE, NO_STORE, PACE
+from edge.nginx.workers import messages
 from edge.nginx.workers.barrier import WriteLog
 from edge.nginx.workers.cache import WorkerCache
 from edge.nginx.workers.counts import Counts
 from edge.nginx.workers.main_process import MainProcess
-from edge.nginx.workers.messages import (
-    LargeFile,
-    MayBeStale,
-    PurgeOrder,
-    Setup,
-    Update,
-    Watched,
-    WorkerReport,
-)
 from edge.nginx.write_limit import WriteLimiter
 
 _BUSY = "busy"  # the main process is behind
@@ -43,7 +35,7 @@ _BUSY = "busy"  # the main process is behind
 class FillResponder:
     """Prepares the responses to requests that nginx could not answer from its cache."""
 
-    setup: Setup  # of the worker
+    setup: messages.Setup  # of the worker
     local: WorkerCache  # its cache
     main: MainProcess  # the main process, which knows what nginx has
     writes: WriteLog  # tells it what nginx gets
@@ -58,17 +50,17 @@ class FillResponder:
         self._demand = SegmentRequests()
         self._write_limiter = WriteLimiter(self.setup.config.nginx, time.monotonic)
 
-    def update(self, update: Update) -> None:
+    def update(self, update: messages.Update) -> None:
         """Follow a message of the main process, after the cache has."""
         if usage := update.changed.get("usage"):
             self._write_limiter.update_usage(usage.volume, usage.cache_bytes, self.local.share)
         for order in update.orders:
-            if isinstance(order, PurgeOrder):
+            if isinstance(order, messages.PurgeOrder):
                 self.prefetcher.on_purge(order.purge)
-            for folder, requests in order.requests.items() if isinstance(order, Watched) else ():
+            for folder, requests in order.requests.items() if isinstance(order, messages.Watched) else ():
                 self._demand.add(folder, requests, update.sent_at)
 
-    def add_to(self, report: WorkerReport) -> None:
+    def add_to(self, report: messages.WorkerReport) -> None:
         """Enter what has happened since the last report."""
         report.counts.prefetched, self.prefetcher.fetched = self.prefetcher.fetched, 0
         report.counts.prefetch_errors, self.prefetcher.failed = self.prefetcher.failed, 0
@@ -102,7 +94,7 @@ class FillResponder:
         reason = self._reason(request, fill, response, stored) if stored else "status"
         if stored and isinstance(stored.body, LargeBody):
             if self._has_slices(request, fill, stored):
-                await self.main.call(LargeFile(stored.key, large_files.version_tag(stored)))
+                await self.main.call(messages.LargeFile(stored.key, large_files.version_tag(stored)))
                 fields = {IS_LARGE: "1", "Cache-Status": response.headers["Cache-Status"]}
                 return Response(200, ASK_NODE | NO_STORE | fields, stored=stored), None
             reason = reason or "large"  # this process has its slices
@@ -124,14 +116,14 @@ class FillResponder:
         if response.is_failure and await self._may_be_stale(key):
             return None, None
         if stored and (tag := large_files.version_tag(stored)) and not stored.personal:
-            has_one_version = await self.main.call(LargeFile(request.key.target, tag))
+            has_one_version = await self.main.call(messages.LargeFile(request.key.target, tag))
             if not response.headers.get("ETag", "").startswith('"'):
                 response.headers["ETag"] = f'"{tag}"'
             response.stored = replace(stored, tags=(*stored.tags, tag))
             if variant and response.status == 206:
                 reason = self._reason(request, fill, Response(200, {}), stored) if has_one_version else _BUSY
         elif stored:
-            await self.main.call(LargeFile(request.key.target, ""))
+            await self.main.call(messages.LargeFile(request.key.target, ""))
             response = large_files.ask_again(request)
         return response, await self._allow_storing(request, response, key, reason)
 
@@ -200,7 +192,7 @@ class FillResponder:
 
     async def _may_be_stale(self, key: str, *, is_deleted: bool = False) -> bool:
         """Whether nginx may have an object, and serve it stale. Without an answer, it may."""
-        return await self.main.call(MayBeStale(key, is_deleted)) is not False
+        return await self.main.call(messages.MayBeStale(key, is_deleted)) is not False
 
     def _reason(self, request: Request, fill: NginxFill, response: Response, stored: StoredResponse) -> str:
         """Why nginx must not store a response, whatever its size; empty if it may."""

@@ -26,6 +26,7 @@ from edge.nginx.access_log import AccessLog
 from edge.nginx.flags import FlagFiles
 from edge.nginx.headers import accepted_encodings, identify
 from edge.nginx.shared_folder import SharedFolder
+from edge.nginx.workers import messages
 from edge.nginx.workers.barrier import Epoch, WriteLog
 from edge.nginx.workers.cache import WorkerCache
 from edge.nginx.workers.channel import Call, Channel
@@ -36,23 +37,6 @@ from edge.nginx.workers.counts import Counts, move_by_label
 from edge.nginx.workers.fill_responder import FillResponder
 from edge.nginx.workers.links import Links
 from edge.nginx.workers.main_process import MainProcess
-from edge.nginx.workers.messages import (
-    CheckStream,
-    CountKeySessions,
-    CountViewers,
-    Finish,
-    GetObject,
-    NewContent,
-    NewPlaylist,
-    Prewarm,
-    Restart,
-    Rules,
-    Setup,
-    Started,
-    TokenAddresses,
-    Update,
-    WorkerReport,
-)
 from edge.nginx.workers.playlists import PlaylistExchange
 from edge.nginx.workers.server import WorkerServer
 from edge.public.editor import Editor
@@ -106,11 +90,11 @@ async def run_worker(files: WorkerFiles, *, is_process: bool = True) -> None:
         stack.enter_context(io.FileIO(files.writes, "w"))
         reader, writer = await asyncio.open_connection(sock=socket.socket(fileno=files.channel))
         with closing(writer), suppress(EOFError, ConnectionError):
-            setup: Setup = await receive_message(reader)
+            setup: messages.Setup = await receive_message(reader)
             if is_process:
                 configure_logging(setup.config.log)
                 allow_open_files()
-            first: Update = await receive_message(reader)
+            first: messages.Update = await receive_message(reader)
             worker = Worker(setup, first, files, (reader, writer), Links(setup.config, outboxes))
             await worker.run(listener, inbox, first)
 
@@ -120,8 +104,8 @@ class Worker:
 
     def __init__(
         self,
-        setup: Setup,
-        first: Update,
+        setup: messages.Setup,
+        first: messages.Update,
         files: WorkerFiles,
         streams: tuple[asyncio.StreamReader, asyncio.StreamWriter],
         links: Links,
@@ -132,8 +116,8 @@ class Worker:
         self._lag = LagMeter()
         self._observer = setup.observer.create(config)
         listeners = Listeners(
-            announce_restart=lambda purge: self._playlists.tell_main(Restart(purge)),
-            on_new_content=lambda purge: self._playlists.tell_main(NewContent(purge)),
+            announce_restart=lambda purge: self._playlists.tell_main(messages.Restart(purge)),
+            on_new_content=lambda purge: self._playlists.tell_main(messages.NewContent(purge)),
             on_playlist=self._on_playlist,
         )
         self._local = WorkerCache(
@@ -174,7 +158,7 @@ class Worker:
     def _on_playlist(self, fetch: Fetch, result: FillResult) -> None:
         self._playlists.on_filled(fetch, result)
 
-    def _create_server(self, setup: Setup) -> WorkerServer:
+    def _create_server(self, setup: messages.Setup) -> WorkerServer:
         config = setup.config
         local = self._local
         authorizer = self._access.authorizer if self._access else None
@@ -216,15 +200,15 @@ class Worker:
             responder=self._responder,
         )
 
-    async def run(self, listener: socket.socket, inbox: socket.socket, first: Update) -> None:
+    async def run(self, listener: socket.socket, inbox: socket.socket, first: messages.Update) -> None:
         """Work until the main process closes the channel."""
         cache = self._local.cache
         try:
             await cache.start()
         except ConfigError as error:
-            self._channel.send(Started(has_earlier_objects=False, error=error))
+            self._channel.send(messages.Started(has_earlier_objects=False, error=error))
             return
-        self._channel.send(Started(cache.has_earlier_objects))
+        self._channel.send(messages.Started(cache.has_earlier_objects))
         self._log.open()  # before the first report, which says how much it has skipped
         self._update(first)
         self._responder.prefetcher.start()
@@ -277,32 +261,32 @@ class Worker:
     async def _answer(self, call: Call[Any]) -> object:
         await self._main.catch_up()
         match call:
-            case GetObject(request):
+            case messages.GetObject(request):
                 # The message has a copy of the service.
                 key = self._local.cache.services.key_of(request.key.target)
                 call.request = replace(request, key=key)
                 return await self._server.get_object(call)
-            case NewPlaylist():
+            case messages.NewPlaylist():
                 await self._playlists.receive(call)
                 return True
-            case TokenAddresses(token_ids):
+            case messages.TokenAddresses(token_ids):
                 return self._counter.traffic.tokens.addresses(token_ids, time.monotonic())
-            case CountKeySessions():
+            case messages.CountKeySessions():
                 return self._counter.traffic.tokens.sessions(time.monotonic())
-            case CountViewers(selection, sampling):
+            case messages.CountViewers(selection, sampling):
                 return self._counter.health.count(selection, sampling, time.monotonic())
-            case Prewarm(target, options):
+            case messages.Prewarm(target, options):
                 result = await self._responder.prewarm(target, options)
                 # The workers of its segments need to know that they are listed.
                 await self._playlists.wait(target)
                 return result
-            case CheckStream(path):
+            case messages.CheckStream(path):
                 return await self._local.cache.check_stream(path)
-            case Finish(within_s):
+            case messages.Finish(within_s):
                 await self._connections.close(within_s)
         return None
 
-    def _update(self, update: Update) -> None:
+    def _update(self, update: messages.Update) -> None:
         self._local.update(update)
         self._responder.update(update)
         if rates := update.changed.get("session_rates"):
@@ -313,7 +297,7 @@ class Worker:
             self._local.carry_out(order)
         self._main.on_applied(update)
 
-    def _use(self, rules: Rules) -> None:
+    def _use(self, rules: messages.Rules) -> None:
         if self._access:
             self._access.update(rules)
         if rules.has_started:
@@ -323,7 +307,7 @@ class Worker:
 
     async def _count(self) -> None:
         """Read the log and report. While the log has a backlog, requests and reports still have their turns."""
-        last = WorkerReport()
+        last = messages.WorkerReport()
         sent_at = float("-inf")
         due_at = 0.0
         while True:
@@ -341,7 +325,7 @@ class Worker:
                     await self._channel.drain()
             await asyncio.sleep(0 if self._log.has_backlog else REPORT_EVERY_S)
 
-    def _report(self) -> WorkerReport:
+    def _report(self) -> messages.WorkerReport:
         report = self._counter.take_report(self._local.is_stuck)
         report.version = self._local.rules.version
         report.lag_s = self._lag.lag_s
@@ -362,7 +346,7 @@ class Worker:
         return report
 
 
-def _has_news(report: WorkerReport, last: WorkerReport) -> bool:
+def _has_news(report: messages.WorkerReport, last: messages.WorkerReport) -> bool:
     """Whether a report has anything but gauges, or one has changed that the main process waits for."""
     gauges = attrgetter("viewers", "survey", "version", "recorded")
     counted = report.counts != Counts() or any(report.arrivals) or report.sent or report.batch != Batch()
