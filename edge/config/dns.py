@@ -2,94 +2,76 @@
 
 import ipaddress
 import re
-from dataclasses import dataclass
-from typing import Annotated
 
 from edge.config.ports import PublicConfig
-from edge.config.values import setting
+from edge.config.values import setting, settings_class
 from edge.model import NAME_MAX_BYTES, NODE_IPS_TAG, ZONE_IPS_TAG, Address, ConfigError, host_of
 
 _LABEL = "[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?"
 _NOT_IN_LABELS = re.compile("[^a-z0-9-]+")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@settings_class
 class DnsConfig:
     """Routing by DNS. All nodes need the domain; those with `bind` are name servers."""
 
-    domain: Annotated[
-        str,
-        setting(
-            "Domain that is delegated to the cluster. It leads each viewer to a near zone with room. Set it on "
-            "all nodes. Default: no routing by DNS.",
-            max_length=189,  # leaves room for one more label
-            pattern=rf"^(({_LABEL}\.)+(?=[A-Za-z]){_LABEL}\.?)?$",
-            title="a domain name in ASCII",
-            examples=["cdn.example.com"],
-        ),
-    ] = ""
-    servers: Annotated[
-        tuple[str, ...],
-        setting(
-            "Public IP addresses of all name servers, comma-separated, in the same order on all of them. They "
-            "get the names ns1, ns2 and so on.",
-            max_length=8,
-            examples=["203.0.113.1,198.51.100.1"],
-        ),
-    ] = ()
-    bind: Annotated[
-        tuple[str, ...],
-        setting(
-            "Addresses at which this node answers queries by UDP and TCP, host:port, comma-separated. [::]:53 "
-            "stands for all, IPv4 too. Default: it is no name server.",
-            max_length=8,
-            examples=["203.0.113.1:53"],
-        ),
-    ] = ()
-    zone_addresses: Annotated[
-        tuple[str, ...],
-        setting(
-            "IP addresses of the load balancer in front of this node, or its floating addresses, "
-            "comma-separated. Default: node_addresses.",
-            max_length=4,
-            examples=["203.0.113.10,2001:db8::10"],
-        ),
-    ] = ()
-    node_addresses: Annotated[
-        tuple[str, ...],
-        setting(
-            "IP addresses for the name of this node, comma-separated. Default: zone_addresses, else the address "
-            "in public.advertise or public.bind.",
-            max_length=4,
-            examples=["203.0.113.7"],
-        ),
-    ] = ()
-    records_file: Annotated[
-        str,
-        setting(
-            "File with TXT, CNAME and CAA records in the syntax of zone files. Reloaded when it changes.",
-            max_length=1024,
-            examples=["/etc/edge/records.zone"],
-        ),
-    ] = ""
-    ttl_s: Annotated[
-        int,
-        setting(
-            "How long resolvers keep addresses, seconds; down to a third of it as a zone fills. Lower moves "
-            "viewers sooner and costs queries.",
-            ge=1,
-            le=3600,
-        ),
-    ] = 10
-    queries_per_s: Annotated[
-        int,
-        setting(
-            "Rate limit for UDP queries from one network (/24 or /56). Above it, responses are truncated, so "
-            "that resolvers retry over TCP.",
-            ge=1,
-            le=10_000_000,
-        ),
-    ] = 2000
+    domain: str = setting(
+        "Domain that is delegated to the cluster. It leads each viewer to a near zone with room. Set it on "
+        "all nodes. Default: no routing by DNS.",
+        default="",
+        max_length=189,  # leaves room for one more label
+        pattern=rf"^(({_LABEL}\.)+(?=[A-Za-z]){_LABEL}\.?)?$",
+        title="a domain name in ASCII",
+        examples=["cdn.example.com"],
+    )
+    servers: tuple[str, ...] = setting(
+        "Public IP addresses of all name servers, comma-separated, in the same order on all of them. They get "
+        "the names ns1, ns2 and so on.",
+        default=(),
+        max_length=8,
+        examples=["203.0.113.1,198.51.100.1"],
+    )
+    bind: tuple[str, ...] = setting(
+        "Addresses at which this node answers queries by UDP and TCP, host:port, comma-separated. [::]:53 "
+        "stands for all, IPv4 too. Default: it is no name server.",
+        default=(),
+        max_length=8,
+        examples=["203.0.113.1:53"],
+    )
+    zone_addresses: tuple[str, ...] = setting(
+        "IP addresses of the load balancer in front of this node, or its floating addresses, comma-separated. "
+        "Default: node_addresses.",
+        default=(),
+        max_length=4,
+        examples=["203.0.113.10,2001:db8::10"],
+    )
+    node_addresses: tuple[str, ...] = setting(
+        "IP addresses for the name of this node, comma-separated. Default: zone_addresses, else the address "
+        "in public.advertise or public.bind.",
+        default=(),
+        max_length=4,
+        examples=["203.0.113.7"],
+    )
+    records_file: str = setting(
+        "File with TXT, CNAME and CAA records in the syntax of zone files. Reloaded when it changes.",
+        default="",
+        max_length=1024,
+        examples=["/etc/edge/records.zone"],
+    )
+    ttl_s: int = setting(
+        "How long resolvers keep addresses, seconds; down to a third of it as a zone fills. Lower moves "
+        "viewers sooner and costs queries.",
+        default=10,
+        ge=1,
+        le=3600,
+    )
+    queries_per_s: int = setting(
+        "Rate limit for UDP queries from one network (/24 or /56). Above it, responses are truncated, so that "
+        "resolvers retry over TCP.",
+        default=2000,
+        ge=1,
+        le=10_000_000,
+    )
 
     @property
     def apex(self) -> str:

@@ -6,11 +6,10 @@
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Annotated, NamedTuple
+from typing import NamedTuple
 
 from edge.config.urls import explain_url, without_password
-from edge.config.values import setting
+from edge.config.values import setting, settings_class
 from edge.model import ConfigError, is_http_url
 
 FIELD = "cache.origins"
@@ -35,39 +34,34 @@ class OriginServer(NamedTuple):
         return without_password(self.url)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@settings_class
 class OriginConfig:
     """When an origin counts as failed, and when it is tried again."""
 
-    check_path: Annotated[
-        str,
-        setting(
-            "Path for health checks, e.g. /healthz. An origin that answers with a status from 200 to 399 is "
-            "healthy. Default: no checks, only requests tell whether an origin works.",
-            max_length=1024,
-            pattern=r"^(/[!-~]*)?$",
-            title="an absolute path",
-            examples=["/healthz"],
-        ),
-    ] = ""
-    check_s: Annotated[float, setting("Interval of health checks, ± 10%, seconds.", ge=0.05, le=600)] = 5
-    check_timeout_s: Annotated[float, setting("Timeout of a health check, seconds.", ge=0.05, le=60)] = 2
-    failures: Annotated[
-        int,
-        setting(
-            "Failed requests or failed health checks in a row after which an origin is no longer used, if "
-            "there is another one.",
-            ge=1,
-            le=100,
-        ),
-    ] = 3
-    pause_min_s: Annotated[
-        float, setting("Pause before one request tries a failed origin again, seconds.", ge=0.05, le=60)
-    ] = 1
-    pause_max_s: Annotated[
-        float,
-        setting("Maximum pause, seconds. The pause doubles with each attempt that fails.", ge=0.05, le=600),
-    ] = 30
+    check_path: str = setting(
+        "Path for health checks, e.g. /healthz. An origin that answers with a status from 200 to 399 is "
+        "healthy. Default: no checks, only requests tell whether an origin works.",
+        default="",
+        max_length=1024,
+        pattern=r"^(/[!-~]*)?$",
+        title="an absolute path",
+        examples=["/healthz"],
+    )
+    check_s: float = setting("Interval of health checks, ± 10%, seconds.", default=5, ge=0.05, le=600)
+    check_timeout_s: float = setting("Timeout of a health check, seconds.", default=2, ge=0.05, le=60)
+    failures: int = setting(
+        "Failed requests or failed health checks in a row after which an origin is no longer used, if there "
+        "is another one.",
+        default=3,
+        ge=1,
+        le=100,
+    )
+    pause_min_s: float = setting(
+        "Pause before one request tries a failed origin again, seconds.", default=1, ge=0.05, le=60
+    )
+    pause_max_s: float = setting(
+        "Maximum pause, seconds. The pause doubles with each attempt that fails.", default=30, ge=0.05, le=600
+    )
 
 
 def parse_origins(single: str, several: Sequence[str]) -> tuple[OriginServer, ...]:

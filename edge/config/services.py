@@ -12,7 +12,7 @@ import ipaddress
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Annotated, Literal, NamedTuple
+from typing import Literal, NamedTuple
 
 from edge.config.country_codes import COUNTRIES
 from edge.config.origin_headers import is_reserved
@@ -20,7 +20,7 @@ from edge.config.origins import OriginServer, parse_origins
 from edge.config.response_headers import parse_response_headers
 from edge.config.signing import RFC_9246, TOKEN_FIELD, TOKEN_NAMES, AkamaiOptions, KeysFile, TokenNames
 from edge.config.tables import Locate, convert_table, read_tables
-from edge.config.values import FieldType, fields_of, setting
+from edge.config.values import FieldType, fields_of, setting, settings_class
 from edge.model import ConfigError, is_http_url
 
 SERVICES_MAX = 64
@@ -44,229 +44,183 @@ _NO_NAMES = TokenNames()
 _DELIVERY_DIRECTIVES = frozenset({"_HLS_msn", "_HLS_part", "_HLS_skip"})  # low-latency HLS needs them
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@settings_class
 class Service:
     """One service. Without `hosts` and `paths` it has everything that no other service has."""
 
-    name: Annotated[
-        str,
-        setting(
-            "Name in commands, metrics and paths.",
-            pattern=r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$",
-            title="a name of up to 63 lower-case letters, digits and hyphens",
-            examples=["live"],
-        ),
-    ]
-    hosts: Annotated[
-        tuple[str, ...],
-        setting(
-            "Host names whose requests it answers, e.g. live.example.com or *.example.com. Default: every host.",
-            max_length=32,
-            examples=["live.example.com,*.example.com"],
-        ),
-    ] = ()
-    paths: Annotated[
-        tuple[str, ...],
-        setting(
-            "Path prefixes of its objects, e.g. /live/. The longest one wins. Default: every path.",
-            max_length=32,
-            examples=["/live/"],
-        ),
-    ] = ()
-    origins: Annotated[
-        tuple[str, ...],
-        setting(
-            "Its origins, as in cache.origins. Default: those of section cache.",
-            max_length=16,
-            examples=["http://10.0.0.8:80"],
-        ),
-    ] = ()
-    origin_path: Annotated[
-        str,
-        setting(
-            "Put before the path of each request to the origin, e.g. /out/v1/ch1.",
-            max_length=512,
-            pattern=r"^(/[A-Za-z0-9._~!$&'()*+,;=:@%-]+)*$",
-            title="a path without a slash at its end",
-            examples=["/out/v1/ch1"],
-        ),
-    ] = ""
-    origin_host: Annotated[
-        str,
-        setting(
-            "Host name that the origin is asked for, which is also the name in its certificate. Default: the "
-            "one in its URL.",
-            pattern=r"^([A-Za-z0-9.-]{1,253}(:[0-9]{1,5})?)?$",
-            title="a host name",
-            examples=["packager.internal"],
-        ),
-    ] = ""
-    origin_headers_file: Annotated[
-        str,
-        setting(
-            "File with header fields of each request to the origin, such as credentials, one `Name: value` per "
-            "line. Reloaded when it changes.",
-            max_length=1024,
-            examples=["/etc/edge/headers.txt"],
-        ),
-    ] = ""
-    s3_keys_file: Annotated[
-        str,
-        setting(
-            "File with the keys for its origins that are buckets. Reloaded when it changes. Default: "
-            "cache.s3_keys_file.",
-            max_length=1024,
-            examples=["/etc/edge/s3-keys"],
-        ),
-    ] = ""
-    query: Annotated[
-        str,
-        setting(
-            "Fields of the query that name an object, and that the origin gets: all, none, only a,b or except "
-            "a,b.",
-            max_length=1024,
-            pattern=r"^(all|none|(only|except) +[A-Za-z0-9_.~-]+( *, *[A-Za-z0-9_.~-]+)*)$",
-            title="all, none, only a,b or except a,b",
-            examples=["only quality,lang"],
-        ),
-    ] = "all"
-    forward_headers: Annotated[
-        tuple[str, ...],
-        setting(
-            "Header fields of the viewer's request that the origin gets. Viewers share a response unless it "
-            "is private or names them in Vary.",
-            max_length=16,
-            examples=["X-Playback-Session-Id"],
-        ),
-    ] = ()
-    redirects: Annotated[
-        Literal["pass", "follow"],
-        setting("Whether viewers get the origin's redirects (pass), or the object they lead to (follow)."),
-    ] = "pass"
-    ttl_min_s: Annotated[
-        float,
-        setting("Shortest lifetime of a response, whatever the origin says, seconds.", ge=0, le=31_536_000),
-    ] = 0
-    ttl_max_s: Annotated[
-        float,
-        setting("Longest lifetime of a response, whatever the origin says, seconds.", ge=0, le=31_536_000),
-    ] = 31_536_000
-    signing: Annotated[
-        bool,
-        setting(
-            "Whether viewers need a token in the URL (true or false). Requires signing_keys_file. Only an "
-            "explicit false opens paths that needed a token before, or that need one in another service."
-        ),
-    ] = False
-    signing_keys_file: Annotated[
-        str,
-        setting(
-            "File with the keys that verify its tokens: JWKS, or as signing_format needs them. Reloaded when it "
-            "changes. Default: signing.keys_file.",
-            max_length=1024,
-            examples=["/etc/edge/signing.jwks"],
-        ),
-    ] = ""
-    signing_format: Annotated[
-        Literal["rfc9246", "akamai", "cloudfront", "cat"],
-        setting(
-            "Format of its tokens: JWT (rfc9246), EdgeAuth (akamai), signed URLs and cookies (cloudfront), or "
-            "Common Access Token (cat)."
-        ),
-    ] = RFC_9246
-    signing_token_name: Annotated[
-        str,
-        setting(
-            "With akamai or cat: name of the token in queries and cookies. Default: the usual ones of the format.",
-            pattern=r"^[A-Za-z0-9_-]{0,64}$",
-            title="a name of up to 64 letters, digits, hyphens and underscores",
-            examples=["hdnea"],
-        ),
-    ] = ""
-    signing_session_s: Annotated[
-        int,
-        setting(
-            "With akamai: how long a session that began with a valid token goes on after the token has expired, "
-            "seconds.",
-            ge=0,
-            le=86_400,
-        ),
-    ] = 0
-    signing_ignore_data: Annotated[
-        bool,
-        setting(
-            "With akamai: whether only the field id names a subscriber, because viewers have the same data (true "
-            "or false)."
-        ),
-    ] = False
-    allow: Annotated[
-        tuple[str, ...],
-        setting(
-            "Countries (ISO 3166-1) and networks from which it may be watched. Default: all that deny does not "
-            "list. Only an explicit empty list opens paths that were restricted before, or are in another service.",
-            max_length=4096,
-            examples=["IN,203.0.113.0/24"],
-        ),
-    ] = ()
-    deny: Annotated[
-        tuple[str, ...],
-        setting(
-            "Countries and networks from which it may not be watched. A network goes before a country, and a "
-            "smaller network before a larger one.",
-            max_length=4096,
-            examples=["198.51.100.0/24"],
-        ),
-    ] = ()
-    cors_sites: Annotated[
-        tuple[str, ...],
-        setting(
-            "Sites whose pages may read its objects, also with cookies, e.g. https://www.example.com or "
-            "https://*.example.com. Default: all, without cookies.",
-            max_length=32,
-            examples=["https://www.example.com"],
-        ),
-    ] = ()
-    response_headers: Annotated[
-        tuple[str, ...],
-        setting(
-            "Header fields that viewers get with its objects, each `Name: value`. They replace those of the "
-            "origin; an empty value removes one.",
-            max_length=16,
-            examples=["Timing-Allow-Origin: *"],
-        ),
-    ] = ()
-    ignore_cookies: Annotated[
-        tuple[str, ...],
-        setting(
-            "Cookies of the origin that are dropped, so that its responses can be stored, such as those of a load "
-            "balancer. A name may end with *.",
-            max_length=16,
-            examples=["AWSALB*"],
-        ),
-    ] = ()
-    tls_cert_file: Annotated[
-        str,
-        setting(
-            "Certificate for its hosts, PEM, with its intermediates. Reloaded when it changes. Default: "
-            "public.tls_cert_file, which is required in any case.",
-            max_length=1024,
-            examples=["/etc/edge/live/tls.crt"],
-        ),
-    ] = ""
-    tls_key_file: Annotated[
-        str,
-        setting(
-            "Key of that certificate, PEM without a password.",
-            max_length=1024,
-            examples=["/etc/edge/live/tls.key"],
-        ),
-    ] = ""
-    steering: Annotated[
-        bool, setting("Whether its playlists get content steering, if steering is on (true or false).")
-    ] = True
-    prewarm: Annotated[
-        bool, setting("Whether its popular objects are prefetched, if prewarm.enabled (true or false).")
-    ] = True
+    name: str = setting(
+        "Name in commands, metrics and paths.",
+        pattern=r"^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$",
+        title="a name of up to 63 lower-case letters, digits and hyphens",
+        examples=["live"],
+    )
+    hosts: tuple[str, ...] = setting(
+        "Host names whose requests it answers, e.g. live.example.com or *.example.com. Default: every host.",
+        default=(),
+        max_length=32,
+        examples=["live.example.com,*.example.com"],
+    )
+    paths: tuple[str, ...] = setting(
+        "Path prefixes of its objects, e.g. /live/. The longest one wins. Default: every path.",
+        default=(),
+        max_length=32,
+        examples=["/live/"],
+    )
+    origins: tuple[str, ...] = setting(
+        "Its origins, as in cache.origins. Default: those of section cache.",
+        default=(),
+        max_length=16,
+        examples=["http://10.0.0.8:80"],
+    )
+    origin_path: str = setting(
+        "Put before the path of each request to the origin, e.g. /out/v1/ch1.",
+        default="",
+        max_length=512,
+        pattern=r"^(/[A-Za-z0-9._~!$&'()*+,;=:@%-]+)*$",
+        title="a path without a slash at its end",
+        examples=["/out/v1/ch1"],
+    )
+    origin_host: str = setting(
+        "Host name that the origin is asked for, which is also the name in its certificate. Default: the one "
+        "in its URL.",
+        default="",
+        pattern=r"^([A-Za-z0-9.-]{1,253}(:[0-9]{1,5})?)?$",
+        title="a host name",
+        examples=["packager.internal"],
+    )
+    origin_headers_file: str = setting(
+        "File with header fields of each request to the origin, such as credentials, one `Name: value` per "
+        "line. Reloaded when it changes.",
+        default="",
+        max_length=1024,
+        examples=["/etc/edge/headers.txt"],
+    )
+    s3_keys_file: str = setting(
+        "File with the keys for its origins that are buckets. Reloaded when it changes. Default: "
+        "cache.s3_keys_file.",
+        default="",
+        max_length=1024,
+        examples=["/etc/edge/s3-keys"],
+    )
+    query: str = setting(
+        "Fields of the query that name an object, and that the origin gets: all, none, only a,b or except "
+        "a,b.",
+        default="all",
+        max_length=1024,
+        pattern=r"^(all|none|(only|except) +[A-Za-z0-9_.~-]+( *, *[A-Za-z0-9_.~-]+)*)$",
+        title="all, none, only a,b or except a,b",
+        examples=["only quality,lang"],
+    )
+    forward_headers: tuple[str, ...] = setting(
+        "Header fields of the viewer's request that the origin gets. Viewers share a response unless it is "
+        "private or names them in Vary.",
+        default=(),
+        max_length=16,
+        examples=["X-Playback-Session-Id"],
+    )
+    redirects: Literal["pass", "follow"] = setting(
+        "Whether viewers get the origin's redirects (pass), or the object they lead to (follow).",
+        default="pass",
+    )
+    ttl_min_s: float = setting(
+        "Shortest lifetime of a response, whatever the origin says, seconds.", default=0, ge=0, le=31_536_000
+    )
+    ttl_max_s: float = setting(
+        "Longest lifetime of a response, whatever the origin says, seconds.",
+        default=31_536_000,
+        ge=0,
+        le=31_536_000,
+    )
+    signing: bool = setting(
+        "Whether viewers need a token in the URL (true or false). Requires signing_keys_file. Only an "
+        "explicit false opens paths that needed a token before, or that need one in another service.",
+        default=False,
+    )
+    signing_keys_file: str = setting(
+        "File with the keys that verify its tokens: JWKS, or as signing_format needs them. Reloaded when it "
+        "changes. Default: signing.keys_file.",
+        default="",
+        max_length=1024,
+        examples=["/etc/edge/signing.jwks"],
+    )
+    signing_format: Literal["rfc9246", "akamai", "cloudfront", "cat"] = setting(
+        "Format of its tokens: JWT (rfc9246), EdgeAuth (akamai), signed URLs and cookies (cloudfront), or "
+        "Common Access Token (cat).",
+        default=RFC_9246,
+    )
+    signing_token_name: str = setting(
+        "With akamai or cat: name of the token in queries and cookies. Default: the usual ones of the format.",
+        default="",
+        pattern=r"^[A-Za-z0-9_-]{0,64}$",
+        title="a name of up to 64 letters, digits, hyphens and underscores",
+        examples=["hdnea"],
+    )
+    signing_session_s: int = setting(
+        "With akamai: how long a session that began with a valid token goes on after the token has expired, "
+        "seconds.",
+        default=0,
+        ge=0,
+        le=86_400,
+    )
+    signing_ignore_data: bool = setting(
+        "With akamai: whether only the field id names a subscriber, because viewers have the same data (true "
+        "or false).",
+        default=False,
+    )
+    allow: tuple[str, ...] = setting(
+        "Countries (ISO 3166-1) and networks from which it may be watched. Default: all that deny does not list. Only "
+        "an explicit empty list opens paths that were restricted before, or are in another service.",
+        default=(),
+        max_length=4096,
+        examples=["IN,203.0.113.0/24"],
+    )
+    deny: tuple[str, ...] = setting(
+        "Countries and networks from which it may not be watched. A network goes before a country, and a "
+        "smaller network before a larger one.",
+        default=(),
+        max_length=4096,
+        examples=["198.51.100.0/24"],
+    )
+    cors_sites: tuple[str, ...] = setting(
+        "Sites whose pages may read its objects, also with cookies, e.g. https://www.example.com or "
+        "https://*.example.com. Default: all, without cookies.",
+        default=(),
+        max_length=32,
+        examples=["https://www.example.com"],
+    )
+    response_headers: tuple[str, ...] = setting(
+        "Header fields that viewers get with its objects, each `Name: value`. They replace those of the "
+        "origin; an empty value removes one.",
+        default=(),
+        max_length=16,
+        examples=["Timing-Allow-Origin: *"],
+    )
+    ignore_cookies: tuple[str, ...] = setting(
+        "Cookies of the origin that are dropped, so that its responses can be stored, such as those of a load "
+        "balancer. A name may end with *.",
+        default=(),
+        max_length=16,
+        examples=["AWSALB*"],
+    )
+    tls_cert_file: str = setting(
+        "Certificate for its hosts, PEM, with its intermediates. Reloaded when it changes. Default: "
+        "public.tls_cert_file, which is required in any case.",
+        default="",
+        max_length=1024,
+        examples=["/etc/edge/live/tls.crt"],
+    )
+    tls_key_file: str = setting(
+        "Key of that certificate, PEM without a password.",
+        default="",
+        max_length=1024,
+        examples=["/etc/edge/live/tls.key"],
+    )
+    steering: bool = setting(
+        "Whether its playlists get content steering, if steering is on (true or false).", default=True
+    )
+    prewarm: bool = setting(
+        "Whether its popular objects are prefetched, if prewarm.enabled (true or false).", default=True
+    )
 
     @property
     def prefixes(self) -> tuple[str, ...]:

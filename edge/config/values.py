@@ -1,7 +1,17 @@
-"""Converts a raw value to the type of its setting, and describes the accepted values in errors."""
+"""Declares settings, converts a raw value to the type of its setting, and describes the accepted values in errors."""
 
+import dataclasses
 from dataclasses import MISSING, fields
-from typing import Annotated, Any, Literal, NamedTuple, get_args, get_origin, get_type_hints
+from typing import (
+    Annotated,
+    Any,
+    Literal,
+    NamedTuple,
+    dataclass_transform,
+    get_args,
+    get_origin,
+    get_type_hints,
+)
 
 import msgspec
 from msgspec import inspect
@@ -14,11 +24,29 @@ _BOOLEANS = {"yes": "true", "on": "true", "no": "false", "off": "false"}
 _SERVER_URLS = ("the URL of an origin", "a URL without a path")  # titles of settings
 _SHOWN_MAX = 100
 _MIB = 1 << 20
+_REQUIRED: Any = MISSING
 
 
-def setting(description: str, **limits: Any) -> msgspec.Meta:
-    """Describe a setting in its annotation. The limits are those of `msgspec.Meta`, such as `ge`."""
-    return msgspec.Meta(description=description, **limits)
+def setting[Value](
+    description: str, *, default: Value = _REQUIRED, default_factory: Any = MISSING, **limits: Any
+) -> Value:
+    """A field of a `settings_class`. The limits are those of `msgspec.Meta`, such as `ge`."""
+    metadata = {"meta": msgspec.Meta(description=description, **limits)}
+    return dataclasses.field(default=default, default_factory=default_factory, metadata=metadata)
+
+
+@dataclass_transform(frozen_default=True, kw_only_default=True, field_specifiers=(setting,))
+def settings_class[Settings](cls: type[Settings]) -> type[Settings]:
+    """Make a frozen dataclass. Each `setting` is added to the annotation of its field, where msgspec looks for it."""
+    hints = dict(cls.__annotations__)
+    for name, field in vars(cls).items():
+        if isinstance(field, dataclasses.Field):
+            if field.default is None:  # its limits do not apply to None
+                hints[name] = Annotated[get_args(hints[name])[0], field.metadata["meta"]] | None
+            else:
+                hints[name] = Annotated[hints[name], field.metadata["meta"]]
+    cls.__annotations__ = hints
+    return dataclasses.dataclass(frozen=True, slots=True, kw_only=True)(cls)
 
 
 class FieldType(NamedTuple):
