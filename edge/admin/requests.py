@@ -80,6 +80,19 @@ Lifetime = Annotated[int, _seconds(TTL_MAX_S)]
 KeyId = Annotated[
     str, Meta(max_length=2, pattern="^[0-9a-f]{2}$", description="a key id that `edge keys list` shows")
 ]
+Majority = Annotated[bool, Meta(description="true, to refuse on a partition's minority side, or false")]
+Subscribers = Annotated[list[Claim], _batch("names of subscribers, their ids or their tokens")]
+Scope = Annotated[Literal["node", "zone", "cluster"], Meta(description="node, zone or cluster")]
+Paths = Annotated[list[Path], Meta(description='a list of paths such as ["/live/main.m3u8"]')]
+ZoneShares = Annotated[
+    dict[str, Annotated[float, Meta(gt=0, le=1)]],
+    Meta(description='each zone\'s share of the viewers, e.g. {"mumbai": 0.5}'),
+]
+ServiceName = Annotated[str, Meta(max_length=_NAME_MAX, description="the name of a service")]
+ServiceNames = Annotated[list[Name], Meta(max_length=64, description="a list of names of services")]
+Priority = Annotated[int, Meta(ge=1, le=PRIORITY_MAX, description=f"1 to {PRIORITY_MAX}")]
+CdnRole = Annotated[Literal["overflow", "failover", "share"], Meta(description="overflow, failover or share")]
+CdnPurge = Annotated[Literal["none", "http", "external"], Meta(description="none, http or external")]
 
 
 class EventRequest(Struct, forbid_unknown_fields=True, kw_only=True):
@@ -87,10 +100,7 @@ class EventRequest(Struct, forbid_unknown_fields=True, kw_only=True):
 
     one_of: ClassVar[tuple[str, ...]] = ()  # fields of which exactly one is required
 
-    majority: (
-        Annotated[bool, Meta(description="true, to refuse on a partition's minority side, or false")]
-        | UnsetType
-    ) = UNSET
+    majority: Majority | UnsetType = UNSET
 
     def __post_init__(self) -> None:
         if self.one_of and sum(getattr(self, name) is not UNSET for name in self.one_of) != 1:
@@ -118,9 +128,7 @@ class RevocationRequest(EventRequest):
     one_of = ("tokens", "subscribers")
 
     tokens: Annotated[list[Claim], _batch("tokens, signed URLs or ids")] | UnsetType = UNSET
-    subscribers: (
-        Annotated[list[Claim], _batch("names of subscribers, their ids or their tokens")] | UnsetType
-    ) = UNSET
+    subscribers: Subscribers | UnsetType = UNSET
     ttl_s: Annotated[int, _seconds(REVOKED_FOR_MAX_S)] | UnsetType = UNSET
     undo: Flag | UnsetType = UNSET
 
@@ -140,9 +148,7 @@ class OverrideRequest(EventRequest):
         Annotated[int, Meta(ge=0, le=LEVEL_MAX)] | None,
         Meta(description=f"0 to {LEVEL_MAX}, or null to end the override"),
     ]
-    scope: (
-        Annotated[Literal["node", "zone", "cluster"], Meta(description="node, zone or cluster")] | UnsetType
-    ) = UNSET
+    scope: Scope | UnsetType = UNSET
     name: Name | UnsetType = UNSET
     for_s: Lifetime | UnsetType = UNSET
 
@@ -164,16 +170,8 @@ class ScheduleRequest(EventRequest):
     expected_peak: Viewers
     growth_per_minute: Viewers | UnsetType = UNSET
     duration_s: Annotated[float, _seconds(DURATION_MAX_S)] | UnsetType = UNSET  # fractions are cut off
-    paths: (
-        Annotated[list[Path], Meta(description='a list of paths such as ["/live/main.m3u8"]')] | UnsetType
-    ) = UNSET
-    zones: (
-        Annotated[
-            dict[str, Annotated[float, Meta(gt=0, le=1)]],
-            Meta(description='each zone\'s share of the viewers, e.g. {"mumbai": 0.5}'),
-        ]
-        | UnsetType
-    ) = UNSET
+    paths: Paths | UnsetType = UNSET
+    zones: ZoneShares | UnsetType = UNSET
 
 
 class KeyRequest(EventRequest):
@@ -194,9 +192,7 @@ class SigningKeyRequest(EventRequest):
 
     add: Annotated[dict[str, Any], Meta(description="a public key, as a JWK")] | UnsetType = UNSET
     remove: Annotated[str, Meta(description="an id that `edge signing-keys list` shows")] | UnsetType = UNSET
-    service: Annotated[str, Meta(max_length=_NAME_MAX, description="the name of a service")] | UnsetType = (
-        UNSET
-    )
+    service: ServiceName | UnsetType = UNSET
     force: Flag | UnsetType = UNSET
 
 
@@ -210,9 +206,7 @@ class OriginRequest(EventRequest):
     remove: OriginUrl | UnsetType = UNSET
     reset: OriginUrl | UnsetType = UNSET
     service: Name | UnsetType = UNSET
-    priority: Annotated[int, Meta(ge=1, le=PRIORITY_MAX, description=f"1 to {PRIORITY_MAX}")] | UnsetType = (
-        UNSET
-    )
+    priority: Priority | UnsetType = UNSET
     weight: Annotated[int, Meta(ge=1, le=WEIGHT_MAX, description=f"1 to {WEIGHT_MAX}")] | UnsetType = UNSET
 
 
@@ -234,22 +228,15 @@ class CdnRequest(EventRequest):
     remove: CdnName | UnsetType = UNSET
     reset: CdnName | UnsetType = UNSET
     url: Annotated[str, Meta(max_length=256, description="the URL of the CDN")] | UnsetType = UNSET
-    role: (
-        Annotated[Literal["overflow", "failover", "share"], Meta(description="overflow, failover or share")]
-        | UnsetType
-    ) = UNSET
+    role: CdnRole | UnsetType = UNSET
     percent: Annotated[float, Meta(ge=0, le=100, description="0 to 100")] | UnsetType = UNSET
     max_mbps: Bound | UnsetType = UNSET
     viewer_kbps: Bound | UnsetType = UNSET
     session_s: Bound | UnsetType = UNSET
-    services: (
-        Annotated[list[Name], Meta(max_length=64, description="a list of names of services")] | UnsetType
-    ) = UNSET
+    services: ServiceNames | UnsetType = UNSET
     check_path: Path | UnsetType = UNSET
-    checks_access: Annotated[bool, Meta(description="true or false")] | UnsetType = UNSET
-    purge: (
-        Annotated[Literal["none", "http", "external"], Meta(description="none, http or external")] | UnsetType
-    ) = UNSET
+    checks_access: Flag | UnsetType = UNSET
+    purge: CdnPurge | UnsetType = UNSET
 
 
 class LogRequest(Struct, forbid_unknown_fields=True):
@@ -282,10 +269,8 @@ def _explain(kind: type[Struct], body: Any, problem: str) -> str:
     if not invalid:
         return f"{problem}; the fields are {', '.join(fields)}"
     name = invalid[1]
-    got = (
-        f"{reprlib.repr(body[name][int(invalid[2])])} at index {invalid[2]}"
-        if invalid[2]
-        else reprlib.repr(body[name])
-    )
+    got = reprlib.repr(body[name])
+    if index := invalid[2]:
+        got = f"{reprlib.repr(body[name][int(index)])} at index {index}"
     value = "" if name in _SECRET else f" (got {got})"
     return f"{name} must be {fields[name]['description']}{value}"

@@ -108,6 +108,8 @@ def _region_json(sums: RegionSum) -> dict[str, Any]:
 def node_json(node: NodeView, now: float) -> dict[str, Any]:
     """One member."""
     member = node.member
+    top = node.top.value if node.top else ()
+    link = node.link
     return {
         "name": member.name,
         "status": member.status.name.lower(),
@@ -123,12 +125,8 @@ def node_json(node: NodeView, now: float) -> dict[str, Any]:
         "quarantined": node.quarantined,
         "key": fingerprint(member.key) if member.key else "",
         "load": _load_json(node, now),
-        "top": [{"path": segment.path, "rate": segment.rate} for segment in node.top.value]
-        if node.top
-        else [],
-        "link": {"rtt_ms": round(node.link.rtt_s * 1000, 2), "loss": round(node.link.loss, 3)}
-        if node.link
-        else None,
+        "top": [{"path": segment.path, "rate": segment.rate} for segment in top],
+        "link": {"rtt_ms": round(link.rtt_s * 1000, 2), "loss": round(link.loss, 3)} if link else None,
     }
 
 

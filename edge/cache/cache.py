@@ -32,13 +32,7 @@ from edge.http.body import ArrivingBody, BrokenBodyError, ChangedBodyError, Larg
 from edge.http.explain import explain_not_stored, reason_not_stored
 from edge.http.keys import MEDIA, CacheKey, Kind, is_slice
 from edge.http.observer import NO_OBSERVER, Observer
-from edge.http.ranges import (
-    ByteSpan,
-    UnsatisfiableError,
-    bytes_needed,
-    is_not_modified,
-    requested_range,
-)
+from edge.http.ranges import ByteSpan, UnsatisfiableError, bytes_needed, is_not_modified, requested_range
 from edge.http.request import Client, Request
 from edge.http.response import Completeness, Response, StoredResponse, failure_response, text_response
 from edge.http.variants import fits, variant_key

@@ -32,7 +32,7 @@ from edge.hosts.rendering import (
     unit_path,
     unit_texts,
 )
-from edge.model import Address, ConfigError
+from edge.model import Address, ConfigError, is_ip_address
 from edge.net.key_files import create_key_file, lock_folder, new_gossip_key
 
 _LOOPBACK = "127.0.0.1"
@@ -190,11 +190,7 @@ def _state_folder(folder: Path) -> Path:
 
 
 def _with_port(address: str, port: int) -> str:
-    try:
-        ip = ipaddress.ip_address(address)
-    except ValueError:
-        ip = None
-    if ip is None or ip.is_unspecified:
+    if not is_ip_address(address) or ipaddress.ip_address(address).is_unspecified:
         problem = f"{address!r} is not the IP address of a machine"
         raise ConfigError("--address", problem, "use e.g. 10.0.0.1 or 2001:db8::1")
     return str(Address(address, port))

@@ -10,13 +10,7 @@ from typing import Any, NamedTuple
 import aiohttp
 import click
 
-from edge.cli.client import (
-    TIMEOUT_S,
-    NoAnswerError,
-    connection_options,
-    fetch_json,
-    open_session,
-)
+from edge.cli.client import TIMEOUT_S, NoAnswerError, connection_options, fetch_json, open_session
 from edge.cli.examples import examples
 from edge.cli.numbers import duration_option
 from edge.net.text import printable

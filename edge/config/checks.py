@@ -9,7 +9,7 @@ from edge.config.origins import FIELD as ORIGINS
 from edge.config.origins import parse_origins
 from edge.config.sections import Config
 from edge.config.urls import explain_url
-from edge.model import TAGS_MAX, Address, ConfigError, is_http_url
+from edge.model import TAGS_MAX, Address, ConfigError, is_http_url, is_ip_address
 
 # These are copied into nginx's configuration unquoted.
 _PREFIX = re.compile(r"/[A-Za-z0-9._~/-]+")
@@ -219,7 +219,4 @@ def is_loopback(host: str) -> bool:
 
 
 def _is_wildcard(host: str) -> bool:
-    try:
-        return ipaddress.ip_address(host).is_unspecified
-    except ValueError:
-        return False
+    return is_ip_address(host) and ipaddress.ip_address(host).is_unspecified

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from edge.failover.rendering import render_template
-from edge.model import ConfigError
+from edge.model import ConfigError, is_ip_address
 
 IpAddress = ipaddress.IPv4Address | ipaddress.IPv6Address
 
@@ -123,17 +123,8 @@ def _parse_all(texts: Sequence[str], flag: str, own: IpAddress) -> list[IpAddres
 
 def parse_host_address(text: str, flag: str) -> IpAddress:
     """An address at which other machines can reach a host; raises ConfigError, which names `flag`."""
-    try:
-        address = ipaddress.ip_address(text)
-    except ValueError:
-        address = None
-    if (
-        address is None
-        or "%" in text
-        or address.is_unspecified
-        or address.is_multicast
-        or address.is_loopback
-    ):
+    address = ipaddress.ip_address(text) if is_ip_address(text) and "%" not in text else None
+    if address is None or address.is_unspecified or address.is_multicast or address.is_loopback:
         hint = "use e.g. 10.0.0.1 or 2001:db8::1, without a port or prefix length"
         raise ConfigError(flag, f"{text!r} is not the IP address of a machine", hint)
     return address

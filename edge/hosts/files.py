@@ -18,14 +18,7 @@ from edge.hosts.node_settings import (
     node_settings,
     settings_text,
 )
-from edge.hosts.rendering import (
-    SAMPLES,
-    SERVICE_STATE,
-    SETTINGS,
-    SYSCTL,
-    fill_sample,
-    unit_texts,
-)
+from edge.hosts.rendering import SAMPLES, SERVICE_STATE, SETTINGS, SYSCTL, fill_sample, unit_texts
 from edge.model import Address, ConfigError
 
 INSTALL = "install"

@@ -8,15 +8,7 @@ from functools import partial
 from msgspec.structs import replace
 
 from edge.cache.upstream.bucket import missing_object
-from edge.cache.upstream.fetch import (
-    DELIVERED,
-    GONE,
-    Failure,
-    Fetch,
-    Source,
-    UpstreamError,
-    UpstreamResponse,
-)
+from edge.cache.upstream.fetch import DELIVERED, GONE, Failure, Fetch, Source, UpstreamError, UpstreamResponse
 from edge.cache.upstream.origin import Origin
 from edge.cache.upstream.own_requests import OwnRequests
 from edge.cache.upstream.streams import Streams

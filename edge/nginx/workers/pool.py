@@ -30,15 +30,7 @@ from edge.nginx.shared_folder import FIELD, SharedFolder, bind_socket
 from edge.nginx.workers.barrier import Epoch, WriteLogReader
 from edge.nginx.workers.channel import Call, Channel
 from edge.nginx.workers.links import create_inbox
-from edge.nginx.workers.messages import (
-    Order,
-    Rules,
-    Setup,
-    Snapshot,
-    Started,
-    Update,
-    WorkerReport,
-)
+from edge.nginx.workers.messages import Order, Rules, Setup, Snapshot, Started, Update, WorkerReport
 from edge.nginx.workers.worker import BACKLOG, WorkerFiles
 
 log = logging.getLogger(__name__)
