@@ -70,7 +70,7 @@ _ROUTE_PARAMS = (
 )
 _MAJORITY = Param("majority", "If present, refuse on the minority side of a partition.")
 _EVENT_ERRORS = (409, 503)
-# The rule of a route that creates a durable event.
+# The rule of a route that creates a durable event. It needs the highest role, unless it names another.
 _order = partial(Rule, role=Role.OPERATE, status=202, response=responses.Event, errors=_EVENT_ERRORS)
 
 RULES: dict[tuple[str, str], Rule] = {

@@ -23,7 +23,7 @@ Certificate = Mapping[str, Any]  # from `ssl.SSLSocket.getpeercert`
 
 
 class AdminTls:
-    """The certificates of one node's admin port. Without one, `server` is None.
+    """The certificates of one node's admin port. Without a certificate, `server` is None.
 
     Raises:
         ConfigError: a file cannot be used.

@@ -108,7 +108,7 @@ class Responder:
     ) -> bytes:
         """The response to any bytes from the address `resolver`; empty if they get none.
 
-        By TCP it may have any size. If the sender `is_limited`, that is above its rate, it is no larger than the query.
+        By TCP it may have any size. For a sender above its rate (`is_limited`), it is no larger than the query.
         """
         query = wire.parse_query(data)
         if query is None:

@@ -35,7 +35,7 @@ class ServerCertificate(NamedTuple):
 
 
 class PublicTls:
-    """The certificates of one node. Without one, `server` is None. A new CA file updates `peers`.
+    """The certificates of one node. Without a certificate, `server` is None. A new CA file updates `peers`.
 
     Raises:
         ConfigError: a file cannot be used.

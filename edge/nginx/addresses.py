@@ -16,7 +16,7 @@ _REMOVED_AT_ONCE = 500
 
 
 class AllowedAddresses:
-    """The files of the worker with this number, for at most so many `viewers`."""
+    """The files of one worker. `worker` is its number, and `viewers` how many it may have."""
 
     def __init__(self, folder: SharedFolder, worker: int, viewers: int) -> None:
         self._folder = folder.allowed / f"worker-{worker}"

@@ -42,7 +42,7 @@ class RevokedIds:
 class RevokedFiles:
     """Keeps the files equal to the table.
 
-    `flag_files` tell nginx whether to look for them, and to use stored answers.
+    `flag_files` tell nginx whether to look for files, and whether to use stored answers.
     """
 
     def __init__(self, folder: SharedFolder, table: Revocations, flag_files: FlagFiles) -> None:

@@ -175,7 +175,7 @@ def _read_period(root: ET.Element, element: ET.Element, start_s: float, end_s: f
         schemes = (found.get("schemeIdUri", "") for found in group.findall("{*}EssentialProperty"))
         if template.kind.startswith(("video", "audio")) and "trickmode" not in " ".join(schemes):
             period.essential.append(template)
-    # If nothing tells the kinds: subtitles do not come first.
+    # If no template has a kind, the first one counts, because subtitles do not come first.
     if not any(template.kind for template in period.templates):
         period.essential.extend(period.templates[:1])
     return period

@@ -21,7 +21,7 @@ _DEFAULT_DICTIONARY = pkgutil.get_data(__package__, "traffic.zdict") or b""
 class Compressor:
     """Compresses and decompresses payloads with one dictionary. Not thread-safe.
 
-    It is a trained zstd dictionary, the same at both ends, and may be empty. The default is the one in the package.
+    The trained zstd `dictionary` is the same at both ends, and may be empty. The default is the one in the package.
     """
 
     def __init__(self, dictionary: bytes = _DEFAULT_DICTIONARY) -> None:

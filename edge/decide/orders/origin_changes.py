@@ -75,7 +75,7 @@ def change_origins(
 def change_table(
     table: ServiceTable, default: tuple[OriginServer, ...], changes: Iterable[OriginChange]
 ) -> ServiceTable:
-    """The services with the origins in use. `table` and `default`, the origins of section `cache`, are as configured.
+    """The services with the origins in use. `table` and `default` (the origins of section `cache`) are as configured.
 
     A service that has no origins of its own uses those of section `cache`, with their changes. If it has changes of its
     own as well, they are applied on top, and the result becomes its own list.

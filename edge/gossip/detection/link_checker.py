@@ -18,7 +18,7 @@ _EVERY_PERIODS = 2  # probe periods between two pings; none are sent while probe
 class LinkChecker:
     """Pings one random live member at a time and adds the results to the probe success rate.
 
-    It shares `seqs` with the probes.
+    It shares the sequence numbers `seqs` with the probes.
     """
 
     def __init__(self, core: Core, seqs: Iterator[int], now: float) -> None:
