@@ -1,5 +1,5 @@
 /** The viewers of each stream. */
-import { count, element, listNames, setText } from "./dom.js";
+import { count, drawList, element, listNames, setText } from "./dom.js";
 
 const ZONES_MAX = 4;
 
@@ -7,10 +7,8 @@ const ZONES_MAX = 4;
 export function drawAudience(section, streams = []) {
   const list = section.querySelector("ol");
   const total = Math.max(1, streams.reduce((sum, { viewers }) => sum + viewers, 0));
-  while (list.children.length > streams.length) list.lastChild.remove();
-  while (list.children.length < streams.length) list.append(element("li", "", "", element("strong"), element("span"), element("small")));
-  streams.forEach(({ stream, viewers, zones }, index) => {
-    const item = list.children[index];
+  const create = () => element("li", "", "", element("strong"), element("span"), element("small"));
+  drawList(list, streams, create, (item, { stream, viewers, zones }) => {
     const [figure, name, where] = item.children;
     const parts = Object.entries(zones).sort(([, a], [, b]) => b - a).map(([zone, part]) => `${zone || "no zone"} ${count(part)}`);
     item.style.setProperty("--share", `${(100 * viewers) / total}%`);

@@ -1,6 +1,7 @@
 /** DOM helpers. They insert text only, never HTML, because names come from the network. */
 
 const SVG = "http://www.w3.org/2000/svg";
+const LINES_MAX = 4;
 
 export function byId(id) {
   return document.getElementById(id);
@@ -47,12 +48,21 @@ export function syncKeys(entries, keys, create) {
   for (const key of keys) if (!entries.has(key)) entries.set(key, create(key));
 }
 
-/** Fill a list with lines of `[value of the attribute, bold text, further text]`; hide it if there are none. */
-export function drawLines(list, attribute, lines) {
-  while (list.children.length > lines.length) list.lastChild.remove();
-  while (list.children.length < lines.length) list.append(element("li", "", "", element("strong"), element("span")));
-  lines.forEach(([value, bold, rest], index) => {
-    const item = list.children[index];
+/** Give `parent` one child for each item: `create` missing ones, remove the rest, and `update` each with its item. */
+export function drawList(parent, items, create, update) {
+  while (parent.children.length > items.length) parent.lastChild.remove();
+  while (parent.children.length < items.length) parent.append(create());
+  items.forEach((item, index) => update(parent.children[index], item));
+}
+
+/**
+ * Fill a list with up to `LINES_MAX` lines of `[value of the attribute, bold text, further text]`; hide it if there are none.
+ * `command` lists all of them.
+ */
+export function drawLines(list, attribute, lines, command) {
+  const shown = lines.slice(0, LINES_MAX);
+  if (lines.length > LINES_MAX) shown.push(["", "", `And ${lines.length - LINES_MAX} more, which "${command}" lists.`]);
+  drawList(list, shown, () => element("li", "", "", element("strong"), element("span")), (item, [value, bold, rest]) => {
     set(item, { [attribute]: value });
     setText(item.firstChild, bold);
     setText(item.lastChild, rest);

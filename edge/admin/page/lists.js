@@ -1,5 +1,5 @@
 /** The lists of popular segments and of events, and announcements for screen readers. */
-import { element, listNames, setText } from "./dom.js";
+import { drawList, element, listNames, setText } from "./dom.js";
 import { PARTITION_KINDS, PartitionLine } from "./partition_line.js";
 
 const EVENTS_MAX = 100;
@@ -11,13 +11,8 @@ const ANNOUNCED_KINDS = ["partition", "island", "healed", "monsoon", "shortage",
 /** Bars of the most popular segments, longest first. */
 export function drawPopular(list, paths) {
   const highest = Math.max(1, ...paths.map((path) => path.rate));
-  while (list.children.length > paths.length) list.lastChild.remove();
-  while (list.children.length < paths.length) {
-    const bar = element("span", "bar");
-    list.append(element("li", "", "", bar, element("span", "path"), element("span", "figures")));
-  }
-  paths.forEach(({ path, rate, nodes }, index) => {
-    const [bar, label, figures] = list.children[index].children;
+  const create = () => element("li", "", "", element("span", "bar"), element("span", "path"), element("span", "figures"));
+  drawList(list, paths, create, ({ children: [bar, label, figures] }, { path, rate, nodes }) => {
     bar.style.width = `${(100 * rate) / highest}%`;
     setText(label, path.replace(/^\/live\//, ""));
     label.title = path;

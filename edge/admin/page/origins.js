@@ -1,7 +1,6 @@
 /** The origins as the node that sends the views sees them: a list in the map, and marks at nodes with a tag `origin`. */
 import { drawLines } from "./dom.js";
 
-const ORIGINS_MAX = 4;
 const STATES = ["down", "frozen", "up", "unused", "drained"]; // by priority
 
 /** The origins of /v1/origins with their `role` and `state`, those with a problem first. */
@@ -27,10 +26,9 @@ export function originAt(members, origins) {
 }
 
 export function drawOrigins(list, origins) {
-  const lines = origins.slice(0, ORIGINS_MAX).map(({ role, service, state, url, reason }) => {
+  const lines = origins.map(({ role, service, state, url, reason }) => {
     const details = state === "unused" ? ": not asked by this node" : reason && `: ${reason}`;
     return [state, `${role}${service ? ` of ${service}` : ""} ${state}`, ` ${url}${details}`];
   });
-  if (origins.length > ORIGINS_MAX) lines.push(["", "", `and ${origins.length - ORIGINS_MAX} more, which "edge origins" lists`]);
-  drawLines(list, "data-state", lines);
+  drawLines(list, "data-state", lines, "edge origins");
 }

@@ -3,7 +3,6 @@ import { drawLines, set, setText } from "./dom.js";
 
 const NAMES_MAX = 8;
 const ZONES_MAX = 4;
-const SHORTAGES_MAX = 4; // the banner stays on top of the page during a partition
 
 /** A function from a node's name to its side: "near" (with this node), "far", or "" without a partition. */
 export function sideByName(view) {
@@ -23,18 +22,14 @@ export function drawBanner(banner, view, { status: monsoon, isOutdated }) {
   setText(partitionText, partition ? describePartition(partition, view.members.length) : "");
   const unknown = isOutdated ? `Monsoon mode of ${view.self} is unknown: the node does not answer.` : "";
   setText(modeText, monsoon && (monsoon.mode !== "clear" || monsoon.shortages.length) ? describeMode(monsoon) : unknown);
-  drawShortages(shortages, monsoon?.shortages ?? []);
+  drawLines(shortages, "data-kind", (monsoon?.shortages ?? []).map(describeShortage), "edge monsoon status");
   banner.hidden = !partitionText.textContent && !modeText.textContent;
   set(banner, { "data-state": state, "data-partition": partition?.id ?? "", "data-mode": monsoon?.mode ?? "" });
   document.body.dataset.partition = state;
 }
 
-function drawShortages(list, shortages) {
-  const shown = shortages.slice(0, SHORTAGES_MAX);
-  const rest = shortages.length - shown.length;
-  const lines = shown.map(({ kind, what, whom, remedy }) => [kind, `${what[0].toUpperCase()}${what.slice(1)}.`, ` For ${whom}: ${remedy}.`]);
-  if (rest) lines.push(["", "", `And ${rest} more, which "edge monsoon status" lists.`]);
-  drawLines(list, "data-kind", lines);
+function describeShortage({ kind, what, whom, remedy }) {
+  return [kind, `${what[0].toUpperCase()}${what.slice(1)}.`, ` For ${whom}: ${remedy}.`];
 }
 
 /** "majority" or "minority" for this side, "changing" until the partition is stable, "" without one. */

@@ -2,7 +2,6 @@
 import { drawLines } from "./dom.js";
 import { duration } from "./partition.js";
 
-const STREAMS_MAX = 4;
 const REASONS = {
   frozen: "its playlist stood still",
   gone: "it was not found",
@@ -15,10 +14,7 @@ const REASONS = {
 export function drawStreams(list, { streams: all, viewers }) {
   const streams = all.filter(({ stream, stuck }) => !(stuck && viewers.streams.stuck.some((entry) => entry.stream === stream)));
   const sorted = streams.toSorted((a, b) => b.stuck - a.stuck || a.since - b.since);
-  const lines = sorted.slice(0, STREAMS_MAX).map(describe);
-  const rest = streams.length - lines.length;
-  if (rest) lines.push(["", "", `And ${rest} more, which "edge origins" lists.`]);
-  drawLines(list, "data-state", lines);
+  drawLines(list, "data-state", sorted.map(describe), "edge origins");
 }
 
 function describe({ stream, service, origin, reason, since, stuck, moved_to, aligned }) {

@@ -1,5 +1,5 @@
 /** The answers about viewers on top of the page, from `viewers` of a view. The node decides the levels. */
-import { byId, count, drawLines, element, listNames, set, setText } from "./dom.js";
+import { byId, count, drawLines, drawList, element, listNames, set, setText } from "./dom.js";
 
 const LEVELS = ["ok", "warning", "critical"];
 const LINES_MAX = 3; // of an answer
@@ -53,9 +53,7 @@ function drawAnswer(root, answer) {
   set(root, { "data-level": level });
   setText(root.querySelector(".verdict"), level);
   setText(root.querySelector(".value"), value);
-  while (list.children.length > lines.length) list.lastChild.remove();
-  while (list.children.length < lines.length) list.append(element("li"));
-  lines.forEach((line, index) => setText(list.children[index], line));
+  drawList(list, lines, () => element("li"), setText);
   next.hidden = !(cause && isProblem(answer));
   if (next.hidden) return;
   if (!next.firstChild) next.append("Run ", element("code"), element("span", "", "", element("br"), "Runbook ", element("code")));
