@@ -14,11 +14,10 @@
  */
 import { Actions } from "./actions.js";
 import { drawAudience } from "./audience.js";
+import { findDemo } from "./demo.js";
 import { byId, setText } from "./dom.js";
-import { FaultButtons } from "./faults.js";
 import { drawPopular, EventList } from "./lists.js";
 import { ClusterMap } from "./map.js";
-import { MatchButtons } from "./match.js";
 import { describeOrigins, drawOrigins } from "./origins.js";
 import { drawBanner } from "./partition.js";
 import { Player } from "./player.js";
@@ -38,8 +37,6 @@ const table = new NodeTable(byId("nodes-section"), selectPlace);
 const services = new ServiceTable(byId("services"), byId("total-hits"));
 const events = new EventList(byId("events"), byId("announcement"));
 const timeline = new Timeline(byId("timeline"));
-const faults = new FaultButtons(byId("faults"));
-const match = new MatchButtons(byId("match"));
 const monsoon = new Polled("/v1/monsoon", token);
 const originStatus = new Polled("/v1/origins", token);
 const player = new Player(byId("player"), new URLSearchParams(location.search).get("player"), token, monsoon);
@@ -83,8 +80,7 @@ watchView(location.origin, token, {
     services.draw(view);
     events.draw(view);
     player.update(view, base);
-    match.update(view);
-    faults.update(view);
+    findDemo(view);
     actions.update(base, view, monsoon.status);
   },
   onLost(next) {
