@@ -32,6 +32,11 @@ class DemoNode(NamedTuple):
         return f"http://{HOST}:{self.ports.admin}"
 
     @property
+    def pages(self) -> tuple[str, str]:
+        """The web origins of its live page."""
+        return self.admin, f"http://localhost:{self.ports.admin}"
+
+    @property
     def public(self) -> str:
         """URL of the public port."""
         return f"http://{HOST}:{self.ports.public}"
@@ -95,16 +100,20 @@ async def _node_problem(session: aiohttp.ClientSession, node: DemoNode, nodes: S
     return f"{node.name} does not see {', '.join(unseen)}" if unseen else ""
 
 
+async def first_view(session: aiohttp.ClientSession, nodes: Sequence[DemoNode]) -> dict[str, Any]:
+    """The view of the first node that answers; empty if none does."""
+    for node in nodes:
+        if view := (await fetch(session, node.admin + "/v1/view")).json():
+            return view
+    return {}
+
+
 async def status_line(nodes: Sequence[DemoNode], viewers: dict[str, Any]) -> str:
-    """The cluster's status in one line, from the first node that answers, with the viewers' counters."""
+    """The cluster's status in one line, with the viewers' counters."""
     async with http_session() as session:
-        for node in nodes:
-            if view := (await fetch(session, node.admin + "/v1/view")).json():
-                return _format_status(view["totals"], viewers)
-    return "no node answers"
-
-
-def _format_status(totals: dict[str, Any], viewers: dict[str, Any]) -> str:
+        totals = (await first_view(session, nodes)).get("totals")
+    if not totals:
+        return "no node answers"
     line = (
         f"{totals['alive']} of {totals['members']} alive, {totals['streams']} viewers, "
         f"{totals['mbps']:.1f} Mb/s, {totals['rps']} requests/s"

@@ -85,9 +85,7 @@ class ControlServer:
         self._port = port
         self._controls = controls
         self._hosts = {f"{HOST}:{port}", f"localhost:{port}"}
-        self._origins = {
-            f"http://{host}:{node.ports.admin}" for node in nodes for host in (HOST, "localhost")
-        }
+        self._origins = {page for node in nodes for page in node.pages}
         self._runner: web.AppRunner | None = None
 
     async def start(self) -> None:

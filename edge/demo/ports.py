@@ -47,22 +47,20 @@ def claim_default_ports(port: int = CLAIM_PORT) -> Iterator[bool]:
         yield _try_bind(sock, port)
 
 
-def choose_ports(cities: int, *, well_known: bool, page_port: int = PAGE_PORT) -> DemoPorts:
-    """Choose ports for the origins and this many cities: 7700 to 7704 for the first, plus ten for each further one.
+def choose_ports(cities: int, *, well_known: bool) -> DemoPorts:
+    """Choose ports for the origins and this many cities.
 
-    Args:
-        cities: number of nodes.
-        well_known: prefer these numbers; otherwise only `page_port` is preferred, if it differs from the default.
-        page_port: admin port of the first city.
+    With `well_known`, it prefers 7700 to 7704 for the first city, plus ten for each further one.
     """
     with contextlib.ExitStack() as sockets:  # hold all until the end, so that none is chosen twice
 
         def take(preferred: int, kind: socket.SocketKind) -> int:
-            return _free_port(sockets, preferred if well_known else 0, kind)
+            if well_known and _try_bind(
+                sockets.enter_context(socket.socket(socket.AF_INET, kind)), preferred
+            ):
+                return preferred
+            return reserve_port()
 
-        page = _free_port(
-            sockets, page_port if well_known or page_port != PAGE_PORT else 0, socket.SOCK_STREAM
-        )
         origin = take(ORIGIN_PORT, socket.SOCK_STREAM)
         backup_origin = take(BACKUP_ORIGIN_PORT, socket.SOCK_STREAM)
         control = take(CONTROL_PORT, socket.SOCK_STREAM)
@@ -70,19 +68,12 @@ def choose_ports(cities: int, *, well_known: bool, page_port: int = PAGE_PORT) -
         for index in range(cities):
             first = FIRST_PORT + _STEP * index
             gossip = take(first, socket.SOCK_DGRAM)
-            admin = take(first + 1, socket.SOCK_STREAM) if index else page
+            admin = take(first + 1, socket.SOCK_STREAM)
             public = take(first + 2, socket.SOCK_STREAM)
             inner = take(first + 3, socket.SOCK_DGRAM)
             backup = take(first + 4, socket.SOCK_DGRAM)
             chosen.append(CityPorts(gossip, admin, public, inner, backup))
         return DemoPorts(origin, backup_origin, control, tuple(chosen))
-
-
-def _free_port(sockets: contextlib.ExitStack, preferred: int, kind: socket.SocketKind) -> int:
-    """Bind `preferred` until `sockets` closes. If it is 0 or in use, reserve another port."""
-    if preferred and _try_bind(sockets.enter_context(socket.socket(socket.AF_INET, kind)), preferred):
-        return preferred
-    return reserve_port()
 
 
 def _try_bind(sock: socket.socket, port: int) -> bool:

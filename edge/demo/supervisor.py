@@ -52,7 +52,6 @@ class DemoSettings:
     seed: int = 1
     arrive_s: float = 15.0  # 0: all at once
     browser: bool = False  # open the live page in a browser
-    page_port: int = PAGE_PORT  # port of the live page, if it is free
 
 
 class Demo:
@@ -149,6 +148,11 @@ class Demo:
             "node-zone": city.name,
             "node-isp": city.isp,
             "node-capacity": str(city.capacity(self._settings.viewers)),
+            # The capacity stands for the bandwidth: beyond it, a node lowers bitrates and still admits viewers.
+            "admission-safe-load": "2",
+            "monsoon-level-max": "2",
+            "monsoon-ladder-kbps": "400",
+            "quality-sessions-min": "2",  # the places of simulated viewers are no secret
             "node-tags": tags,
             "node-state-path": str(self._process_settings.directory / f"{city.name}.state"),
             "gossip-bind": f"{HOST}:{ports.node_gossip}",
@@ -165,7 +169,7 @@ class Demo:
             # Nodes differ only in their port, which a clone keeps. So a player reaches only those in its playlist.
             "steering-pathways": str(len(self.nodes)),
             "admin-bind": f"{HOST}:{ports.admin}",
-            "admin-page-origins": ",".join(other.admin for other in self.nodes),
+            "admin-page-origins": ",".join(page for other in self.nodes for page in other.pages),
             "cache-origins": ",".join(f"{url};priority={rank}" for rank, url in enumerate(origins, 1)),
         }
         return edge_command("run", *(f"--{flag}={value}" for flag, value in settings.items()))
@@ -197,16 +201,16 @@ class Demo:
     def _on_faults(self, faults: Faults) -> None:
         """Stop, freeze or start processes; the relays apply the other faults."""
         for name in self._children.keys() & {node.name for node in self.nodes}:
-            if name in faults.without_power:
+            if ("power", name) in faults:
                 self._children[name].cut_power()
             else:
                 self._children[name].resume()
         for name in self._children.keys() & self._origin_ports.keys():
-            if faults.origin_away:
+            if ("origin", "origin") in faults:
                 self._children[name].suspend()
             else:
                 self._children[name].resume()
-        self._encoder.set_frozen(faults.encoder_frozen)
+        self._encoder.set_frozen(("encoder", "encoder") in faults)
 
     def _on_viewers(self, line: str) -> bool:
         with contextlib.suppress(orjson.JSONDecodeError):
@@ -225,7 +229,7 @@ async def run_demo(settings: DemoSettings, stop: asyncio.Event, out: Callable[[s
     """
     with tempfile.TemporaryDirectory(prefix="edge-demo-") as name, claim_default_ports() as well_known:
         directory = Path(name)
-        ports = choose_ports(len(CITIES), well_known=well_known, page_port=settings.page_port)
+        ports = choose_ports(len(CITIES), well_known=well_known)
         demo = Demo(settings, ports, ProcessSettings(directory, out))
         begun = time.monotonic()
         out("starting eight cities …")
@@ -283,11 +287,11 @@ def _startup_error(problem: str, children: list[SupervisedProcess]) -> ConfigErr
 
 
 def _banner(demo: Demo, settings: DemoSettings, directory: Path, took_s: float) -> str:
-    first = demo.nodes[0]
+    first, second = demo.nodes[:2]
     victim = demo.nodes[6]
     option = "" if first.ports.admin == PAGE_PORT else f" --admin {first.admin}"
     return f"""
-  live page   {first.admin}
+  live page   {first.admin}   ({first.name}; while that is down: {second.admin}, {second.name})
   stream      {first.public}/v1/route/live/main.m3u8
   members     {_edge_command_name()} members{option}
   a failure   kill -9 {demo.pid(victim.name)}   ({victim.name}; it restarts by itself)

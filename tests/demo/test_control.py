@@ -17,7 +17,7 @@ class Control:
     """A server with the buttons for faults."""
 
     def __init__(self):
-        ports = choose_ports(len(CITIES), well_known=False, page_port=0)
+        ports = choose_ports(len(CITIES), well_known=False)
         self.nodes = tuple(map(DemoNode, CITIES, ports.cities, strict=False))
         self.changes = []  # faults after each change
         faults = FaultController(self.nodes, self.changes.append, random.Random(1))
@@ -38,7 +38,7 @@ async def test_live_page_of_a_node_may_change_faults(control, http):
     async with http.post(control.url, json=CUT_MUMBAI, headers=page) as response:
         assert response.status == 200
         assert response.headers["Access-Control-Allow-Origin"] == page["Origin"]
-    assert control.changes == [Faults(cities=("mumbai",))]
+    assert control.changes == [Faults({("city", "mumbai")})]
     async with http.get(control.url, headers=page) as response:
         assert CUT_MUMBAI in (await response.json())["faults"]
     async with http.options(control.url, headers=page) as response:

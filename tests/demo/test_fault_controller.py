@@ -20,7 +20,7 @@ class Network:
     """A fault controller, and UDP sockets in place of the nodes."""
 
     def __init__(self):
-        ports = choose_ports(len(CITIES), well_known=False, page_port=0)
+        ports = choose_ports(len(CITIES), well_known=False)
         self.nodes = {city.name: DemoNode(city, own) for city, own in zip(CITIES, ports.cities, strict=True)}
         self.sockets = {}
         nodes = tuple(self.nodes.values())
@@ -62,7 +62,7 @@ async def test_datagrams_come_from_the_advertised_port_of_the_sender(network):
 
 async def test_disconnected_city_is_unreachable_until_the_fault_ends(network):
     network.open("mumbai", "delhi", "pune")
-    network.controller.faults = Faults(cities=("mumbai",))
+    network.controller.faults = Faults({("city", "mumbai")})
     network.send("mumbai", "delhi", b"1")
     network.send("delhi", "mumbai", b"2")
     network.send("pune", "delhi", b"3")
@@ -75,7 +75,7 @@ async def test_disconnected_city_is_unreachable_until_the_fault_ends(network):
 
 async def test_degraded_isp_loses_its_share_of_datagrams(network):
     network.open("mumbai", "delhi")
-    network.controller.faults = Faults(isps=("jio",))
+    network.controller.faults = Faults({("isp", "jio")})
     counts = network.relay.counts
     for sent in range(50, 1001, 50):
         for _ in range(50):

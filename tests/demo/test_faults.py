@@ -16,18 +16,18 @@ def test_without_faults_all_cities_are_connected_without_loss():
 @pytest.mark.parametrize(
     ("faults", "sender", "receiver", "reaches"),
     [
-        (Faults(cities=("mumbai",)), "mumbai", "pune", False),
-        (Faults(cities=("mumbai",)), "pune", "mumbai", False),
-        (Faults(cities=("mumbai",)), "pune", "delhi", True),
-        (Faults(cities=("mumbai",)), "mumbai", "mumbai", True),
-        (Faults(cities=("mumbai", "pune")), "mumbai", "pune", False),
-        (Faults(regions=("west",)), "mumbai", "pune", True),
-        (Faults(regions=("west",)), "mumbai", "delhi", False),
-        (Faults(regions=("west",)), "delhi", "chennai", True),
-        (Faults(regions=("west", "south")), "mumbai", "chennai", False),
-        (Faults(regions=("west", "south")), "chennai", "delhi", False),
-        (Faults(regions=("west",), cities=("pune",)), "ahmedabad", "pune", False),
-        (Faults(regions=("west",), cities=("pune",)), "ahmedabad", "mumbai", True),
+        (Faults({("city", "mumbai")}), "mumbai", "pune", False),
+        (Faults({("city", "mumbai")}), "pune", "mumbai", False),
+        (Faults({("city", "mumbai")}), "pune", "delhi", True),
+        (Faults({("city", "mumbai")}), "mumbai", "mumbai", True),
+        (Faults({("city", "mumbai"), ("city", "pune")}), "mumbai", "pune", False),
+        (Faults({("region", "west")}), "mumbai", "pune", True),
+        (Faults({("region", "west")}), "mumbai", "delhi", False),
+        (Faults({("region", "west")}), "delhi", "chennai", True),
+        (Faults({("region", "west"), ("region", "south")}), "mumbai", "chennai", False),
+        (Faults({("region", "west"), ("region", "south")}), "chennai", "delhi", False),
+        (Faults({("region", "west"), ("city", "pune")}), "ahmedabad", "pune", False),
+        (Faults({("region", "west"), ("city", "pune")}), "ahmedabad", "mumbai", True),
     ],
 )
 def test_disconnected_cities_and_regions(faults, sender, receiver, reaches):
@@ -36,7 +36,7 @@ def test_disconnected_cities_and_regions(faults, sender, receiver, reaches):
 
 def test_degraded_isp_loses_datagrams_from_and_to_its_nodes():
     mumbai, pune, delhi, chennai = (CITY[name] for name in ("mumbai", "pune", "delhi", "chennai"))
-    faults = Faults(isps=("jio",))
+    faults = Faults({("isp", "jio")})
     assert faults.loss(mumbai, pune) == PACKET_LOSS  # both use jio, but the loss applies once
     assert faults.loss(mumbai, delhi) == faults.loss(delhi, mumbai) == PACKET_LOSS
     assert faults.loss(delhi, chennai) == 0
@@ -46,10 +46,10 @@ def test_faults_are_switched_independently():
     faults = Faults()
     for kind, name in (("city", "pune"), ("region", "west"), ("isp", "bsnl"), ("origin", "origin")):
         faults = faults.apply_request({"kind": kind, "name": name, "on": True})
-    assert faults == Faults(cities=("pune",), regions=("west",), isps=("bsnl",), origin_away=True)
+    assert faults == Faults({("city", "pune"), ("region", "west"), ("isp", "bsnl"), ("origin", "origin")})
     assert faults.apply_request({"kind": "city", "name": "pune", "on": True}) == faults
     faults = faults.apply_request({"kind": "region", "name": "west", "on": False})
-    assert faults == Faults(cities=("pune",), isps=("bsnl",), origin_away=True)
+    assert faults == Faults({("city", "pune"), ("isp", "bsnl"), ("origin", "origin")})
     assert faults.apply_request({"kind": "all", "on": False}) == Faults()
 
 
@@ -73,7 +73,7 @@ def test_invalid_request_is_refused(request_):
 
 
 def test_json_lists_all_faults_and_which_are_active():
-    faults = Faults(regions=("south",), origin_away=True).to_json()
+    faults = Faults({("region", "south"), ("origin", "origin")}).to_json()
     assert {"kind": "city", "name": "kolkata", "on": False} in faults
     assert [fault["name"] for fault in faults if fault["on"]] == ["south", "origin"]
     assert len(faults) == 8 + 8 + 2 + 3 + 1 + 1
@@ -81,5 +81,5 @@ def test_json_lists_all_faults_and_which_are_active():
 
 def test_frozen_encoder_is_a_fault_of_its_own():
     faults = Faults().apply_request({"kind": "encoder", "name": "encoder", "on": True})
-    assert faults == Faults(encoder_frozen=True)
+    assert faults == Faults({("encoder", "encoder")})
     assert [fault["kind"] for fault in faults.to_json() if fault["on"]] == ["encoder"]

@@ -20,9 +20,7 @@ class Network:
     """A server in Mumbai, and caches in other cities that fill from it."""
 
     def __init__(self):
-        nodes = map(
-            DemoNode, CITIES, choose_ports(len(CITIES), well_known=False, page_port=0).cities, strict=False
-        )
+        nodes = map(DemoNode, CITIES, choose_ports(len(CITIES), well_known=False).cities, strict=False)
         self.controller = FaultController(tuple(nodes), lambda _: None, random.Random(1))
         self.relay, self.server, self.caches = self.controller.fill_relay, PretendOrigin(), {}
 

@@ -42,7 +42,7 @@ def first(monkeypatch):
 
 
 def test_default_ports_are_used_if_free(first):
-    chosen = choose_ports(8, well_known=True, page_port=first + 1)
+    chosen = choose_ports(8, well_known=True)
     assert (chosen.control, chosen.origin, chosen.backup_origin) == (first + 78, first + 79, first + 80)
     assert chosen.cities[0] == tuple(range(first, first + 5))
     assert chosen.cities[7] == tuple(range(first + 70, first + 75))
@@ -51,7 +51,7 @@ def test_default_ports_are_used_if_free(first):
 @pytest.mark.parametrize(("offset", "kind"), [(0, UDP), (1, TCP), (2, TCP), (3, UDP), (4, UDP)])
 def test_only_a_port_in_use_is_replaced(first, offset, kind):
     with occupied(first + offset, kind):
-        chosen = choose_ports(2, well_known=True, page_port=first + 1)
+        chosen = choose_ports(2, well_known=True)
         assert is_free(chosen.cities[0][offset], kind)
     defaults = set(range(first, first + 5)) | set(range(first + 10, first + 15))
     assert defaults - {port for city in chosen.cities for port in city} == {first + offset}
@@ -59,17 +59,11 @@ def test_only_a_port_in_use_is_replaced(first, offset, kind):
 
 def test_tcp_socket_does_not_block_a_udp_port(first):
     with occupied(first, TCP):
-        assert choose_ports(1, well_known=True, page_port=first + 1).cities[0].gossip == first
-
-
-def test_page_port_is_not_given_to_another_city(first):
-    chosen = choose_ports(2, well_known=True, page_port=first + 11)
-    assert chosen.cities[0].admin == first + 11
-    assert chosen.cities[1].admin != first + 11
+        assert choose_ports(1, well_known=True).cities[0].gossip == first
 
 
 def test_second_demo_uses_no_default_port(first):
-    demos = [choose_ports(8, well_known=well_known, page_port=first + 1) for well_known in (True, False)]
+    demos = [choose_ports(8, well_known=well_known) for well_known in (True, False)]
     default, other = (
         {demo.origin, demo.backup_origin, demo.control, *(port for city in demo.cities for port in city)}
         for demo in demos
