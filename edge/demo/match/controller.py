@@ -10,7 +10,7 @@ from typing import Any
 
 import aiohttp
 
-from edge.demo.cluster import DemoNode, fetch, http_session
+from edge.demo.cluster import DemoNode, fetch, first_view, http_session
 from edge.demo.match.moments import MOMENTS, MatchAudience, Moment
 from edge.net.tasks import cancel_and_wait
 
@@ -18,7 +18,9 @@ PATH = "/v1/match"
 _STREAM = "/live/main.m3u8"
 _READ_EVERY_S = 2.0
 _DURATION_S = 60
-_INTRODUCTION = "Viewers come and go as in a real match; a minute of it takes a second."
+_INTRODUCTION = (
+    "Viewers come and go as in a real match; a minute of it takes a second. The last over brings caps."
+)
 
 
 @dataclass(eq=False, repr=False)
@@ -31,7 +33,7 @@ class MatchController:
 
     def __post_init__(self) -> None:
         self._prefetched = 0
-        self._degraded: tuple[str, ...] = ()
+        self._capped: tuple[str, ...] = ()
         self._before = MatchFigures()
         # To be announced: name and Unix time.
         self._crowds = asyncio.Queue[tuple[str, float]]()
@@ -58,6 +60,7 @@ class MatchController:
             "latest": latest.name if latest else "",
             "story": story,
             "viewers": audience.viewers(now),
+            "counts": self.viewers(),  # what the players themselves have seen
         }
 
     def apply_request(self, request: dict[str, Any]) -> None:
@@ -78,7 +81,7 @@ class MatchController:
             elsewhere=viewers.get("elsewhere", {}),
             stalls=viewers.get("stalls", 0),
             prefetched=self._prefetched,
-            degraded=self._degraded,
+            capped=self._capped,
         )
 
     async def _run(self) -> None:
@@ -91,17 +94,11 @@ class MatchController:
                     await self._announce(session, name, at)
 
     async def _read_nodes(self, session: aiohttp.ClientSession) -> None:
-        answers = await asyncio.gather(
-            *(
-                fetch(session, f"{node.admin}/v1/{name}")
-                for node in self.nodes
-                for name in ("prewarm", "monsoon")
-            )
-        )
-        prewarm = [answer.json() for answer in answers[::2]]
-        monsoon = [answer.json() for answer in answers[1::2]]
-        self._prefetched = sum(status["counters"]["fetched"] for status in prewarm if status)
-        self._degraded = tuple(status["self"] for status in monsoon if status and status["level"])
+        answers = await asyncio.gather(*(fetch(session, f"{node.admin}/v1/prewarm") for node in self.nodes))
+        statuses = filter(None, (answer.json() for answer in answers))
+        self._prefetched = sum(status["counters"]["fetched"] for status in statuses)
+        caps = (await first_view(session, self.nodes)).get("viewers", {}).get("capped", {}).get("caps", ())
+        self._capped = tuple(sorted({cap["zone"] for cap in caps}))
 
     async def _announce(self, session: aiohttp.ClientSession, name: str, at: float) -> None:
         """Tell the cluster when a crowd will come, as an operator does with `edge schedule add`."""
@@ -120,7 +117,7 @@ class MatchController:
 
 
 _CITIES_MAX = 2  # whose viewers are named in a sentence
-_DEGRADED_MAX = 3  # that are named
+_CAPPED_MAX = 3  # cities that are named
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,7 +129,7 @@ class MatchFigures:
     elsewhere: Mapping[str, int] = field(default_factory=dict)
     stalls: int = 0  # total
     prefetched: int = 0  # total of objects
-    degraded: tuple[str, ...] = ()  # cities at degradation level 1 or higher
+    capped: tuple[str, ...] = ()  # cities with a bitrate cap, as the live page has them
 
 
 def describe(moment: Moment, passed_s: float, before: MatchFigures, now: MatchFigures) -> str:
@@ -144,12 +141,11 @@ def describe(moment: Moment, passed_s: float, before: MatchFigures, now: MatchFi
     if (begins_s := round(moment.crowd_after_s - passed_s)) > 0:
         viewers += f"; play begins in {begins_s} s"
     actions = _list_moves(now.elsewhere)
-    if moment.crowd and (prefetched := now.prefetched - before.prefetched):
+    if moment.crowd and (prefetched := now.prefetched - before.prefetched) > 0:  # a node may have restarted
         actions.insert(0, f"the nodes prefetched {prefetched:,} objects")
-    if now.degraded:
-        many = len(now.degraded) > _DEGRADED_MAX
-        cities = f"{len(now.degraded)} cities" if many else _join(now.degraded)
-        actions.append(f"{cities} limited the bitrate")
+    if now.capped:
+        cities = f"{len(now.capped)} cities" if len(now.capped) > _CAPPED_MAX else _join(now.capped)
+        actions.append(f"bitrates are capped in {cities}")
     stalls = now.stalls - before.stalls
     actions.append(f"players had to wait {stalls:,} times" if stalls else "no player had to wait")
     text = _join(actions)
@@ -165,7 +161,7 @@ def _list_moves(elsewhere: Mapping[str, int]) -> list[str]:
             by_city.setdefault(city, Counter())[other] = count
     cities = sorted(by_city, key=lambda city: (-by_city[city].total(), city))
     return [
-        f"{by_city[city].total():,} of {city}'s viewers moved to {_join(sorted(by_city[city]))}"
+        f"{by_city[city].total():,} of {city}'s viewers watch from {_join(sorted(by_city[city]))}"
         for city in cities[:_CITIES_MAX]
     ]
 

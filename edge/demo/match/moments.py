@@ -1,17 +1,18 @@
 """The moments of a match that the buttons of the live page start, and the audience that follows from them."""
 
-from collections.abc import Callable
 from typing import NamedTuple
 
+from edge.demo.cities import CITIES
 from edge.demo.match.curve import Curve
 from edge.demo.match.events import Crowd, Event, Innings, LastOver, Rain, StarWalksIn, Toss, Wicket
 from edge.model import ConfigError
 
 SPEED = 60.0  # a minute of the match takes a second
-# Share of the peak that watches at first: 8 of 10.7 million watched the final of 2018 before its last overs.
-IN_PLAY = 0.75
+PEAK_LOAD = 1.25  # of the cluster's capacity; so many viewers fit only at lower bitrates
+_CHANGE_S = (
+    600.0  # in which the crowd of the last over comes, and in which the audience becomes as usual again
+)
 _LULL_S = 1800.0  # from the toss until play begins
-_LAST_OVER = 0.1  # of the peak; three overs brought 1.1, 0.6 and 1.0 of 10.7 million in the final of 2018
 
 
 class Moment(NamedTuple):
@@ -19,19 +20,20 @@ class Moment(NamedTuple):
 
     name: str
     title: str  # begins a sentence
-    crowd: str  # name of the event that an operator would schedule for the crowd that comes; empty: viewers leave
-    crowd_after_s: float  # when it comes, seconds of the demo
-    events: Callable[[float], tuple[Event, ...]]  # that follow, by the share of the peak that watches now
+    events: tuple[Event, ...]
+    lasts_s: float  # of the demo; then the usual audience returns
+    crowd: str = (
+        ""  # name of the event that an operator would schedule for the crowd that comes; empty: viewers leave
+    )
+    crowd_after_s: float = 0.0  # when it comes, seconds of the demo
 
 
 MOMENTS = (
-    Moment("toss", "Toss", "play", _LULL_S / SPEED, lambda _: (Toss(0), Innings(_LULL_S))),
-    Moment("star-walks-in", "A star walks in", "crowd", 0, lambda _: (StarWalksIn(0, share=1.0),)),
-    Moment("wicket", "A wicket", "", 0, lambda _: (Wicket(0),)),
-    Moment(
-        "last-over", "Last over", "crowd", 0, lambda share: (LastOver(0, share=min(1.0, share + _LAST_OVER)),)
-    ),
-    Moment("rain", "Rain", "", 0, lambda _: (Rain(0),)),
+    Moment("toss", "Toss", (Toss(0), Innings(_LULL_S)), 60, "play", _LULL_S / SPEED),
+    Moment("star-walks-in", "A star walks in", (StarWalksIn(0, share=0.7),), 60, "crowd"),
+    Moment("wicket", "A wicket", (Wicket(0),), 30),
+    Moment("last-over", "Last over", (LastOver(0, share=1.0, over_s=_CHANGE_S),), 50, "crowd"),
+    Moment("rain", "Rain", (Rain(0),), 40),
 )
 
 
@@ -44,10 +46,11 @@ class MatchAudience:
     """
 
     def __init__(self, viewers: int, arrive_s: float) -> None:
-        self.peak = round(viewers / IN_PLAY)
+        self.peak = round(PEAK_LOAD * sum(city.capacity(viewers) for city in CITIES))
+        self._usual = viewers / self.peak
         self.latest: Moment | None = None
         self.latest_at = 0.0
-        self._curve = Curve(0.0, [Crowd(0, share=IN_PLAY, over_s=arrive_s * SPEED)])
+        self._curve = Curve(0.0, [Crowd(0, share=self._usual, over_s=arrive_s * SPEED)])
 
     def begin(self, now: float) -> None:
         """Let the first viewers arrive from now on."""
@@ -69,7 +72,8 @@ class MatchAudience:
                 "moment", f"no {name}", f"known are {', '.join(known.name for known in MOMENTS)}"
             )
         share = self._curve.share(SPEED * (now - self.latest_at))
-        self._curve = Curve(share, moment.events(share))
+        back = Crowd(moment.lasts_s * SPEED, share=self._usual, over_s=_CHANGE_S)
+        self._curve = Curve(share, [*moment.events, back])
         self.latest = moment
         self.latest_at = now
         return moment

@@ -2,6 +2,8 @@
 
 import pytest
 
+from edge.config import MonsoonConfig
+from edge.demo.cities import CITIES
 from edge.demo.match.moments import MOMENTS, MatchAudience
 from edge.model import ConfigError
 
@@ -23,10 +25,10 @@ def test_viewers_arrive_one_after_another(audience):
 @pytest.mark.parametrize(
     ("moment", "viewers"),
     [
-        ("toss", {10: 56, 30: 56, 60: 180, 240: 220}),
-        ("star-walks-in", {2: 335, 43: 400}),
+        ("toss", {10: 80, 30: 80, 60: 257}),
+        ("star-walks-in", {2: 350, 43: 400}),
         ("wicket", {2: 222}),
-        ("last-over", {4: 340}),
+        ("last-over", {10: 571, 50: 571}),
         ("rain", {10: 108}),
     ],
 )
@@ -34,6 +36,21 @@ def test_moment_changes_the_audience_as_published(audience, moment, viewers):
     audience.start_moment(moment, 0)
     assert audience.viewers(0) == USUAL
     assert {at_s: audience.viewers(at_s) for at_s in viewers} == viewers
+
+
+@pytest.mark.parametrize("moment", MOMENTS, ids=lambda moment: moment.name)
+def test_usual_audience_returns_after_each_moment(audience, moment):
+    audience.start_moment(moment.name, 0)
+    assert audience.viewers(moment.lasts_s) != USUAL
+    assert audience.viewers(moment.lasts_s + 10) == audience.viewers(10_000) == USUAL
+
+
+@pytest.mark.parametrize("viewers", [1, 60, 300, 5000])
+def test_last_over_brings_enough_viewers_for_caps(viewers):
+    audience = MatchAudience(viewers, arrive_s=0)
+    audience.start_moment("last-over", 1)
+    capacity = sum(city.capacity(viewers) for city in CITIES)
+    assert audience.viewers(30) > MonsoonConfig().load_full * capacity
 
 
 def test_any_number_of_moments_keeps_the_audience_between_nobody_and_the_peak(audience):

@@ -19,11 +19,11 @@ BEFORE = MatchFigures(watching=300, stalls=2, prefetched=5)
                 elsewhere={"mumbai pune": 8, "delhi kolkata": 1, "mumbai ahmedabad": 4, "pune delhi": 0},
                 stalls=2,
                 prefetched=33,
-                degraded=("mumbai", "delhi"),
+                capped=("mumbai", "delhi"),
             ),
             "A star walks in: 391 viewers, 91 more than before. The nodes prefetched 28 objects, 12 of mumbai's "
-            "viewers moved to ahmedabad and pune, 1 of delhi's viewers moved to kolkata, mumbai and delhi limited the "
-            "bitrate and no player had to wait.",
+            "viewers watch from ahmedabad and pune, 1 of delhi's viewers watch from kolkata, bitrates are capped in "
+            "mumbai and delhi and no player had to wait.",
         ),
         (
             TOSS,
@@ -32,9 +32,9 @@ BEFORE = MatchFigures(watching=300, stalls=2, prefetched=5)
         ),
         (
             WICKET,
-            MatchFigures(watching=222, stalls=5, prefetched=9, degraded=("a", "b", "c", "d")),
-            "A wicket: 222 viewers, 78 fewer than before. 4 cities limited the bitrate and players had to wait 3 "
-            "times.",
+            MatchFigures(watching=222, stalls=5, prefetched=9, capped=("a", "b", "c", "d")),
+            "A wicket: 222 viewers, 78 fewer than before. Bitrates are capped in 4 cities and players had to wait "
+            "3 times.",
         ),
     ],
 )
