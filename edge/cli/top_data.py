@@ -103,7 +103,7 @@ def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: flo
         hit_ratio=hit_ratio,
         mode=monsoon["mode"],
         level=monsoon["level"],
-        reason=monsoon["reason"],
+        reason=monsoon.get("conditions", monsoon["reason"]),  # nodes of 0.5.0 have only the latter
         shortages=tuple(monsoon["shortages"]),
         cut=cut,
     )
@@ -117,7 +117,8 @@ def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: flo
 
 
 def _row(member: dict[str, Any], *, asked: bool, cut: bool) -> NodeRow:
-    load = member["load"] or _NO_LOAD
+    report = member["load"] or _NO_LOAD
+    load = _NO_LOAD if member["status"] in ("unreachable", "left") else report  # it no longer holds
     link = member["link"]
     return NodeRow(
         name=member["name"],
@@ -127,7 +128,7 @@ def _row(member: dict[str, Any], *, asked: bool, cut: bool) -> NodeRow:
         streams=load["streams"],
         mbps=load["mbps"],
         level=load["level"],
-        age_s=load["age_s"],
+        age_s=report["age_s"],
         rtt_ms=link["rtt_ms"] if link else None,
         loss=link["loss"] if link else 0.0,
         hot=member["top"][0]["path"] if member["top"] else "",

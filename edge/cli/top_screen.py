@@ -112,7 +112,7 @@ def _header(
 ) -> list[Text]:
     head = snapshot.head
     summary = map(_line, summary_lines(snapshot.viewers, width, text_lines))
-    lines = [_title_line(head, sort, width), _traffic_line(head), *summary, _members_line(snapshot)]
+    lines = [_title_line(head, sort, width), _viewers_line(head), *summary, _members_line(snapshot)]
     if snapshot.services:
         lines.append(_services_line(snapshot.services))
     if head.cut:
@@ -121,7 +121,9 @@ def _header(
         lines.append(_line(shortage_line(head.shortages)))
     elif head.mode != "clear":
         lines.append(_line(Text(f"{head.mode}, level {head.level}: {printable(head.reason)}", "magenta")))
-    if head.bandwidth and text_lines > 1:  # there is room
+    if text_lines > 1:  # there is room
+        lines.append(_traffic_line(head))
+    if head.bandwidth and text_lines > 1:
         lines.append(_line(Text("Bandwidth".ljust(NAME_WIDTH) + printable(head.bandwidth))))
     if outage:
         lines.append(_line(Text(_describe_outage(outage), "bold white on red")))
@@ -149,15 +151,17 @@ def _members_line(snapshot: TopSnapshot) -> Text:
     return _line(line)
 
 
-def _traffic_line(head: ClusterSummary) -> Text:
+def _viewers_line(head: ClusterSummary) -> Text:
     line = Text("Viewers".ljust(NAME_WIDTH))
-    line.append(format_count(head.streams), "bold").append(f" of {format_count(head.capacity)} (")
-    line.append(f"{head.ratio:.0%}", _load_colour(head.ratio)).append(
-        f")  {head.mbps:.1f} Mb/s  {format_count(head.rps)} requests/s"
-    )
-    if head.hit_ratio is not None:
-        line.append(f"  hits {head.hit_ratio:.0%} here")
-    return _line(line)
+    line.append(format_count(head.streams), "bold").append(", ")
+    line.append(f"{head.ratio:.0%}", _load_colour(head.ratio))
+    return _line(line.append(f" of the {format_count(head.capacity)} who fit at the bitrates that they want"))
+
+
+def _traffic_line(head: ClusterSummary) -> Text:
+    text = f"{head.mbps:.1f} Mb/s  {format_count(head.rps)} requests/s"
+    hits = "" if head.hit_ratio is None else f"  hits {head.hit_ratio:.0%} here"
+    return _line(Text("Traffic".ljust(NAME_WIDTH) + text + hits))
 
 
 def _services_line(services: tuple[ServiceRow, ...]) -> Text:

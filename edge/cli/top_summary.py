@@ -110,7 +110,8 @@ def _streams(streams: dict[str, Any]) -> _Answer:
     ]
     names += [f"{stream['stream']} now comes from {stream['to']}" for stream in moved]
     counts = [f"{len(found)} {state}" for state, found in (("stuck", stuck), ("moved", moved)) if found]
-    text = ", ".join([*counts, f"{len(advancing)} advancing"])
+    others = {*advancing} - {stream["stream"] for stream in moved}
+    text = ", ".join([*counts, f"{len(others)} more advancing"] if others else counts)
     return _Answer(streams["level"], "; ".join([text, *names]), streams)
 
 

@@ -81,12 +81,26 @@ def draw(data, width, height, *, monsoon=CLEAR, outage=None):
 
 def test_screen_begins_with_the_answers_about_viewers():
     assert draw(PARTITIONED, 80, 24)[1:6] == [
-        "Viewers       145 of 200 (72%)  122.1 Mb/s  480 requests/s  hits 97% here",
+        "Viewers       145, 72% of the 200 who fit at the bitrates that they want",
         "In trouble    ok: none",
         "Refused       ok: none",
         "Live streams  ok: 1 advancing; /live/a.m3u8",
         "Where         ok: nowhere",
     ]
+
+
+def test_unreachable_node_has_no_viewers():
+    members = [member | {"status": "unreachable"} for member in PARTITIONED["members"]]
+    rows = build_snapshot(PARTITIONED | {"members": members}, CLEAR, None).rows
+    assert {(row.streams, row.ratio) for row in rows} == {(None, None)}
+    assert any(row.age_s is not None for row in rows)
+
+
+def test_mode_is_explained_by_present_conditions_if_the_node_tells_them():
+    old = CLEAR | {"mode": "watch", "reason": "the cluster is partitioned"}
+    assert "watch, level 0: the cluster is partitioned" in draw(PARTITIONED, 80, None, monsoon=old)
+    new = old | {"conditions": "9% of probes are not answered"}
+    assert "watch, level 0: 9% of probes are not answered" in draw(PARTITIONED, 80, None, monsoon=new)
 
 
 def test_problems_have_their_reason_and_next_step():
@@ -96,7 +110,7 @@ def test_problems_have_their_reason_and_next_step():
         "              → edge monsoon status, runbook EdgeViewersInTrouble",
         "Refused       warning: 3.2%, 40 viewers; their token is invalid",
         "              → edge keys, runbook EdgeTokensRefused",
-        "Live streams  critical: 1 stuck, 1 advancing; /live/pune.m3u8 in pune",
+        "Live streams  critical: 1 stuck, 1 more advancing; /live/pune.m3u8 in pune",
         "              → edge origins, runbook EdgeStreamStuck",
         "Where         critical: segments arrive too late in pune/jio 75%; their stream",
         "              stands still in no zone 1.2%",
@@ -106,7 +120,7 @@ def test_problems_have_their_reason_and_next_step():
 
 def test_caps_and_moved_streams_are_warnings():
     assert draw(PARTITIONED | {"viewers": WELL | CAPPED | MOVED}, 100, None)[4:9] == [
-        "Live streams  warning: 1 moved, 1 advancing; /live/a.m3u8 now comes from http://b",
+        "Live streams  warning: 1 moved; /live/a.m3u8 now comes from http://b",
         "              → edge origins, runbook EdgeStreamMoved",
         "Where         ok: nowhere",
         "Capped        warning: 50%, 600 viewers; 300 kbit/s in pune/jio (600): players stalled there",
@@ -142,8 +156,9 @@ def test_partition_is_described_and_lost_nodes_are_marked():
     assert "up 3 min 5 s" in lines[0]
     assert lines[6].startswith("3 nodes: 2 alive, 1 unreachable")
     assert "Partition for 12 s: this side, 2 of 3 nodes, is the majority; lost: north 1" in lines[7]
-    assert lines[8] == "Bandwidth     250 Mb/s learned (mumbai); still unknown (pune)"
-    assert [line.split() for line in lines[10:14]] == [
+    assert lines[8] == "Traffic       122.1 Mb/s  480 requests/s  hits 97% here"
+    assert lines[9] == "Bandwidth     250 Mb/s learned (mumbai); still unknown (pune)"
+    assert [line.split() for line in lines[11:15]] == [
         ["NAME", "ZONE", "STATUS", "LOAD", "VIEWERS", "LVL", "AGE", "RTT"],
         ["mumbai", "west", "alive", "███████▋", "95%", "95", "0", "0.2s", "this"],
         ["pune", "west", "alive", "████····", "50%", "50", "0", "0.2s", "12%", "lost"],

@@ -95,11 +95,13 @@ class Monsoon:
         self._lower_since: float | None = None  # since when a lower level has been enough
         self.state = self.automatic  # the state in effect
         self.reason = "no fault since the start"  # for the last change of `state`
+        self.conditions = ""  # as of the last `update`; the state may outlast its reason
 
     def update(self, signals: Signals, now: float) -> Transition | None:
         """Process the signals measured at `now` (monotonic seconds), and return the transition that they cause."""
         self.shortages = self._finder.update(signals, now)
         required = self._required_level()
+        self.conditions = required.reason
         reason = self._advance(required, now)
         override = signals.override
         if override is None or override.level is None:

@@ -140,6 +140,7 @@ class MonsoonRunner:
             "level": machine.state.level,
             "since": self._changed_at,
             "reason": machine.reason,
+            "conditions": machine.conditions,
             "automatic": {"mode": machine.automatic.mode.value, "level": machine.automatic.level},
             "override": OVERRIDES.key_of(self._override) if self._override else None,
             "signals": _signals_json(self._signals),

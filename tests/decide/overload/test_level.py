@@ -58,6 +58,15 @@ def test_partition_and_recovery():
     assert machine.reason == healed[1].reason
 
 
+def test_conditions_follow_the_signals_while_the_mode_outlasts_them():
+    machine = Monsoon(CONFIG)
+    run(machine, MINORITY, 60)
+    assert "partition" in machine.conditions
+    run(machine, HEALTHY, 10, start=60)
+    assert machine.state.level == 1
+    assert "partition" not in machine.conditions
+
+
 def flapping_transitions(config, lost_s, phase_s, interval_s):
     """Two minutes in which the cluster is partitioned for `lost_s` of every 3 s, then one healthy minute."""
     machine, transitions = Monsoon(config), []
