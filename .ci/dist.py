@@ -13,7 +13,7 @@ import tempfile
 from pathlib import Path
 
 import helm_python
-from fetch_hls import TARGET as PLAYER
+from fetch_hls import LIBRARIES
 from hatchling.builders.sdist import SdistBuilder
 from hatchling.builders.wheel import WheelBuilder
 from version import ROOT, read_version
@@ -41,8 +41,8 @@ def check_release(tag: str, version: str) -> None:
     changes = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True, timeout=60).stdout
     if changes:
         sys.exit(f"{tag}: these files differ from the tag; commit or remove them\n{changes.rstrip()}")
-    if not PLAYER.exists():
-        sys.exit(f"{tag}: hls.js is missing; install npm, and run .ci/fetch_hls.py")
+    if not all(library.target.exists() for library in LIBRARIES):
+        sys.exit(f"{tag}: dash.js or hls.js is missing; install npm, and run .ci/fetch_hls.py")
 
 
 def release_notes(version: str) -> str:

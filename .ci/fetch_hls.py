@@ -1,36 +1,76 @@
-"""Fetches hls.js for browsers without HLS of their own, when npm is there. `make install` runs it; it never fails that.
+"""Fetches hls.js and dash.js for the live page, when npm is there. `make install` runs it; it never fails that.
 
-The version and the digest of its package are pinned here; the library is not committed.
+The versions and the digests of their packages are pinned here; the libraries are not committed.
 """
 
 import pathlib
+from typing import NamedTuple
 
 from npm_package import read_file
 
-VERSION = "1.7.4"
-SHA512 = "3GlxGdPvT2YHvQYOt+yOzT/DEior/qJVNIylHA77kgeoBTdQQqi70GwefNEUmHQeNGyjC8U62+bruqW/Tpm+tg=="
-TARGET = pathlib.Path(__file__).resolve().parent.parent / "edge/admin/page/vendor/hls.min.js"
-LICENSE = TARGET.with_name("hls.LICENSE.txt")  # goes with every copy, as the license demands
+FOLDER = pathlib.Path(__file__).resolve().parent.parent / "edge/admin/page/vendor"
 
 
-def fetch() -> str:
-    """Put the library in its place; a sentence about what happened."""
-    marker = TARGET.with_suffix(".version")
-    if TARGET.exists() and LICENSE.exists() and marker.exists() and marker.read_text() == VERSION:
-        return f"hls.js {VERSION} is here"
+class Library(NamedTuple):
+    """A player in an npm package."""
+
+    name: str  # without ".js"
+    package: str
+    sha512: str
+    script: str
+    licenses: tuple[str, ...]  # they go with every copy, as they demand
+
+    @property
+    def target(self) -> pathlib.Path:
+        """Where the page finds it."""
+        return FOLDER / f"{self.name}.min.js"
+
+
+LIBRARIES = (
+    Library(
+        "hls",
+        "hls.js@1.7.4",
+        "3GlxGdPvT2YHvQYOt+yOzT/DEior/qJVNIylHA77kgeoBTdQQqi70GwefNEUmHQeNGyjC8U62+bruqW/Tpm+tg==",
+        "dist/hls.min.js",
+        ("LICENSE",),
+    ),
+    Library(
+        "dash",
+        "dashjs@5.3.0",
+        "2Pe1gl4kUX30RkjmGVywT8Frje0a5reGqmqXDqsD/YC/3EkfN1XFuDoBg1p4gnfaHIDcL2KwD/4iqpCKz8tuwA==",
+        "dist/modern/umd/dash.all.min.js",
+        ("LICENSE.md", "dist/modern/umd/dash.all.min.js.LICENSE.txt"),
+    ),
+)
+
+
+def fetch(library: Library) -> str:
+    """Put a library in its place; a sentence about what happened."""
+    version = library.package.rpartition("@")[2]
+    marker = library.target.with_suffix(".version")
+    license_file = FOLDER / f"{library.name}.LICENSE.txt"
+    if (
+        library.target.exists()
+        and license_file.exists()
+        and marker.exists()
+        and marker.read_text() == version
+    ):
+        return f"{library.name}.js {version} is here"
     try:
-        library, license_text = (
-            read_file(f"hls.js@{VERSION}", SHA512, f"package/{name}")
-            for name in ("dist/hls.min.js", "LICENSE")
+        script, *licenses = (
+            read_file(library.package, library.sha512, f"package/{name}")
+            for name in (library.script, *library.licenses)
         )
     except OSError as error:
-        return f"hls.js not fetched: {error}; browsers with HLS of their own play all the same"
-    TARGET.parent.mkdir(parents=True, exist_ok=True)
-    TARGET.write_bytes(library)
-    LICENSE.write_bytes(license_text)
-    marker.write_text(VERSION)
-    return f"hls.js {VERSION} fetched"
+        return (
+            f"{library.name}.js not fetched: {error}; browsers with HLS of their own play that all the same"
+        )
+    FOLDER.mkdir(parents=True, exist_ok=True)
+    library.target.write_bytes(script)
+    license_file.write_bytes(b"\n".join(licenses))
+    marker.write_text(version)
+    return f"{library.name}.js {version} fetched"
 
 
 if __name__ == "__main__":
-    print(fetch())
+    print("\n".join(map(fetch, LIBRARIES)))

@@ -1,6 +1,6 @@
 """Writes the image's SBOM (CycloneDX 1.6). The Containerfile runs it with the interpreter of the finished environment.
 
-It lists the installed Python packages, the system packages from dpkg, the interpreter, and hls.js if it is included. It
+It lists the installed Python packages, the system packages from dpkg, the interpreter, and the live page's players. It
 needs no network, and the same image gives the same file.
 
     python3 image_sbom.py OUTPUT
@@ -65,10 +65,12 @@ def other_components() -> Iterator[dict[str, Any]]:
     """Components that no package manager knows."""
     version = platform.python_version()
     yield component("platform", "python", version, f"pkg:generic/python@{version}", "PSF-2.0")
+    players = {"hls.min.version": ("hls.js", "Apache-2.0"), "dash.min.version": ("dashjs", "BSD-3-Clause")}
     for marker in importlib.metadata.files(PRODUCT) or []:
-        if marker.name == "hls.min.version":
+        if marker.name in players:
+            name, spdx = players[marker.name]
             version = marker.read_text().strip()
-            yield component("library", "hls.js", version, f"pkg:npm/hls.js@{version}", "Apache-2.0")
+            yield component("library", name, version, f"pkg:npm/{name}@{version}", spdx)
 
 
 def sbom() -> dict[str, Any]:

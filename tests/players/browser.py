@@ -3,9 +3,9 @@
 import asyncio
 
 from live_demo.browser import wait_for
-from players.packages import HLS_JS, dash_js, shaka_player
+from players.packages import DASH_JS, HLS_JS, shaka_player
 
-_LIBRARIES = {"hls.js": lambda: HLS_JS, "Shaka Player": shaka_player, "dash.js": dash_js}
+_LIBRARIES = {"hls.js": lambda: HLS_JS, "Shaka Player": shaka_player, "dash.js": lambda: DASH_JS}
 SCRIPT = """
 const video = document.querySelector("video"), errors = [];
 const start = {

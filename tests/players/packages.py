@@ -8,6 +8,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 FOLDER = ROOT / "build/players"
 HLS_JS = ROOT / "edge/admin/page/vendor/hls.min.js"  # `make` has fetched it
+DASH_JS = HLS_JS.with_name("dash.min.js")
 _read_file = runpy.run_path(str(ROOT / ".ci/npm_package.py"))["read_file"]
 
 
@@ -15,12 +16,6 @@ def shaka_player():
     """The path of the library."""
     digest = "P+6ypXX+xNJYLEB4JdZuivqnqwxkTqZ4y+LM5UoUr9Yam1t/P9OC0/aMA0o3xWwNFLXbu6Y0NkDbbs/+Tb3I2w=="
     return _fetch("shaka-player@5.3.8", digest, "package/dist/shaka-player.compiled.js")
-
-
-def dash_js():
-    """The path of the library."""
-    digest = "2Pe1gl4kUX30RkjmGVywT8Frje0a5reGqmqXDqsD/YC/3EkfN1XFuDoBg1p4gnfaHIDcL2KwD/4iqpCKz8tuwA=="
-    return _fetch("dashjs@5.3.0", digest, "package/dist/modern/umd/dash.all.min.js")
 
 
 def shaka_packager():

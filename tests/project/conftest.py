@@ -10,7 +10,7 @@ from project.checkouts import ROOT, VERSION, run
 @pytest.fixture
 def checkout(tmp_path):
     """A repository with the sources in one commit."""
-    for name in (".ci", "edge", "helm", "loadtest"):
+    for name in (".ci", "docs/runbooks", "edge", "helm", "loadtest"):
         shutil.copytree(ROOT / name, tmp_path / name, ignore=shutil.ignore_patterns("__pycache__"))
     for name in (".gitignore", "LICENSE", "README.md", "pyproject.toml"):
         shutil.copy(ROOT / name, tmp_path)

@@ -62,6 +62,9 @@ def check_files_of_the_chart(wheel, folder):
     chart = ROOT / "helm/edge"
     sources = [chart / "files/alerts.yaml", chart / "files/nginx.sh", *chart.glob("dashboards/*.json")]
     assert found == {path.relative_to(chart): path.read_bytes() for path in sources}
+    runbooks = Path(run(folder, sys.executable, "-c", "from edge.chart_files import *; print(RUNBOOKS)"))
+    assert runbooks.is_relative_to(folder)
+    assert {path.name for path in runbooks.iterdir()} == {path.name for path in ROOT.glob("docs/runbooks/*")}
 
 
 @pytest.mark.nightly
@@ -81,7 +84,9 @@ def test_packages_have_one_version_and_the_player(checkout, tag):
     wheel = out / f"edge_coordinator-{version}-py3-none-any.whl"
     with zipfile.ZipFile(wheel) as packed:
         names = {Path(name).name for name in packed.namelist() if "/vendor/" in name}
-    assert names == {"hls.min.js", "hls.min.version", "hls.LICENSE.txt"}
+    assert names == {
+        f"{name}.{end}" for name in ("hls", "dash") for end in ("min.js", "min.version", "LICENSE.txt")
+    }
     check_files_of_the_chart(wheel, checkout / "unpacked")
     options = ("--no-deps", "--no-index", "--no-build-isolation", "--no-cache-dir", "--wheel-dir=again")
     run(out, sys.executable, "-m", "pip", "wheel", *options, f"edge_coordinator-{version}.tar.gz")

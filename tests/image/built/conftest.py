@@ -18,6 +18,7 @@ SOURCES = (
         "LICENSE",
         "Makefile",
         "README.md",
+        "docs/runbooks",
         "edge",
         "loadtest",
         "pyproject.toml",
