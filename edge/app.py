@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from edge.admin.app import AdminApi, AdminSources
 from edge.admin.event_stream import EVENTS_MAX, EventHistory
 from edge.admin.events import PurgeMethod
-from edge.admin.play import PlayRelay, preview_path
+from edge.admin.play import PlayRelay, previews_json
 from edge.admin.port import AdminPort
 from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
@@ -636,9 +636,10 @@ class Node:
         view["viewers"] = viewers_json(health.cluster(), view["totals"]["streams"], health.streams, streams)
         view["viewers"]["by_stream"] = streams_json(self.serving.census.cluster)
         view["reroutes"] = self.rerouter.status()
-        view["preview"] = preview_path(
-            self.serving.authorizer, self.cache.services, self.gossip.member.viewer_url
-        )
+        listed = {*self.serving.census.cluster.by_stream, *health.streams}
+        listed |= {stuck["stream"] for stuck in view["viewers"]["streams"]["stuck"]}
+        url = self.gossip.member.viewer_url
+        view |= previews_json(self.serving.authorizer, self.cache.services, url, listed)
         return view | {"origins": origins, "streams": streams, "served": served, "services": services}
 
     def _quality(self) -> dict[str, Any]:

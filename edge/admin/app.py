@@ -16,7 +16,7 @@ import orjson
 from aiohttp import web
 
 from edge.admin.auth import BODY, AdminAuthorizer, preflight, rule_of
-from edge.admin.event_stream import EVENTS_MAX, EventHistory, EventStream
+from edge.admin.event_stream import EventHistory, EventStream
 from edge.admin.events import Accept, create_event_response
 from edge.admin.keys import KeysApi
 from edge.admin.log_levels import LogLevels
@@ -28,6 +28,7 @@ from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
 from edge.admin.signing_keys import SigningKeysApi
 from edge.admin.view_stream import ViewFeed
+from edge.chart_files import RUNBOOKS
 from edge.decide.origins.stream_checks import CHECKS_PATH, StreamChecks
 from edge.dns.explain import DnsExplanation
 from edge.gossip.bulk import PATH as SYNC
@@ -122,6 +123,7 @@ class AdminApi:
         app.router.add_static("/page/", PAGE)
         for path, get in (
             ("/", self._page),
+            ("/runbooks/{name:[A-Za-z0-9]{1,64}}", _runbook),
             ("/healthz", self._healthz),
             ("/readyz", self._readyz),
             ("/metrics", self._metrics),
@@ -249,8 +251,7 @@ class AdminApi:
     async def _events(self, request: web.Request) -> web.Response:
         if "purge_id" in request.query:
             return _json({"events": self._sources.events.find_purges(request.query["purge_id"]), "seen": []})
-        seen = [*msgspec.to_builtins(self._sources.history.earlier), *self._sources.view()["events"]]
-        return _json({"events": self._sources.events.to_json(), "seen": seen[-EVENTS_MAX:]})
+        return _json({"events": self._sources.events.to_json(), "seen": self._sources.view()["events"]})
 
     def _log_status(self) -> dict[str, Any]:
         return {"self": self._sources.events.node_name} | self._levels.status()
@@ -327,6 +328,11 @@ class AdminApi:
         finally:
             self._streams -= 1
         return response
+
+
+async def _runbook(request: web.Request) -> web.StreamResponse:
+    path = RUNBOOKS / f"{request.match_info['name']}.md"
+    return web.FileResponse(path, headers={"Content-Type": "text/plain; charset=utf-8"})
 
 
 async def _handle_errors(handler: Handler, request: web.Request) -> web.StreamResponse:

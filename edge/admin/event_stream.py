@@ -30,13 +30,14 @@ class EventHistory:
         self._events: deque[SeenEvent] = deque(maxlen=EVENTS_MAX)
         self._frequent = Counter[str]()  # events of `_FREQUENT` in the current minute, by kind
         self._minute = 0
-        self.earlier: list[SeenEvent] = []  # of earlier processes
+        self.restored = 0  # events of earlier processes
 
     def restore(self, events: Iterable[Event]) -> None:
         """Take the events of earlier processes, before the first of this one."""
         for event in events:
             self.count += 1
-            self.earlier.append(SeenEvent(self.count, event.at_s, event.kind, event.subject, event.text))
+            self._events.append(SeenEvent(self.count, event.at_s, event.kind, event.subject, event.text))
+        self.restored = self.count
 
     def add(self, event: GossipEvent) -> None:
         """Log and store an event. Of frequent kinds, only the first ones in a minute are logged one by one."""
@@ -78,7 +79,7 @@ class EventStream:
         is_valid = process == history.process and number.isascii() and number.isdigit()
         self._last = int(number[:18]) if is_valid else 0
         if last_id and not is_valid:  # the client has followed the earlier process
-            self._last = len(history.earlier)
+            self._last = history.restored
         self._sent: frozenset[object] = frozenset()
         self._sent_known = False
 
@@ -86,8 +87,7 @@ class EventStream:
         """The messages since the last call; empty if there are none."""
         messages: list[tuple[str, dict[str, Any]]] = []
         if self._history.count > self._last:
-            latest = [*self._history.earlier, *self._history][-EVENTS_MAX:]
-            messages += [("seen", asdict(event)) for event in latest if event.id > self._last]
+            messages += [("seen", asdict(event)) for event in self._history if event.id > self._last]
             self._last = self._history.count
         durable, self._sent = self._events.changes_since(self._sent)
         messages += [("durable", event) for event in durable]

@@ -6,7 +6,8 @@ GET /v1/preview/<path>   without a signed URL, and not counted as a viewer; need
 
 import asyncio
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
+from typing import Any
 
 import aiohttp
 from aiohttp import web
@@ -113,10 +114,18 @@ class PlayRelay:
         return response
 
 
-def preview_path(authorizer: Authorizer, services: ServiceIndex, viewer_url: str) -> str:
-    """Where the page has to play its stream if the public port might refuse its player; otherwise empty."""
+def previews_json(
+    authorizer: Authorizer, services: ServiceIndex, viewer_url: str, streams: Iterable[str]
+) -> dict[str, Any]:
+    """What the page has to play as a preview, because the public port might refuse its player.
+
+    `preview` is the path there for its usual stream, or empty. `protected` lists those of `streams`.
+    """
     path = services.inside(URL(viewer_url).raw_authority, _PAGE_STREAM)
-    return PREVIEW_PATH + path if authorizer.is_guarded(path) else ""
+    return {
+        "preview": PREVIEW_PATH + path if authorizer.is_guarded(path) else "",
+        "protected": sorted(stream for stream in streams if stream and authorizer.is_guarded(stream)),
+    }
 
 
 def _public_path(request: web.Request) -> str:

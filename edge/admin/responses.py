@@ -91,7 +91,8 @@ View = TypedDict(
         "totals": dict[str, float],
         "viewers": NotRequired[Viewers],
         "reroutes": NotRequired[list[Object]],
-        "preview": NotRequired[str],  # see `preview_path`
+        "preview": NotRequired[str],  # see `previews_json`
+        "protected": NotRequired[list[str]],
         "partition": Partition | None,
         "members": list[Member],
         "hot": list[PopularPath],
@@ -115,7 +116,8 @@ Monsoon = TypedDict(
         "mode": str,
         "level": Annotated[int, Meta(ge=0, le=LEVEL_MAX)],
         "since": float,
-        "reason": str,
+        "reason": str,  # of the last change
+        "conditions": NotRequired[str],  # now
         "signals": Object,
         "shortages": list[Object],
         "zones": list[Object],

@@ -76,6 +76,7 @@ _order = partial(Rule, role=Role.OPERATE, status=202, response=responses.Event, 
 RULES: dict[tuple[str, str], Rule] = {
     ("GET", "/"): Rule(summary="The live page.", role=None, content_type=PAGE),
     ("GET", "/page"): Rule(summary="Files of the live page.", role=None, content_type=PAGE),
+    ("GET", "/runbooks/{name}"): Rule(summary="The runbook of an alert.", role=None, content_type=PAGE),
     ("GET", "/healthz"): Rule(summary="Liveness probe.", role=None, content_type=TEXT),
     ("GET", "/readyz"): Rule(
         summary="Readiness probe: 503 while the node should get no viewers.",

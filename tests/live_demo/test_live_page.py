@@ -1,6 +1,7 @@
 """The live page and its player in headless Chromium."""
 
 import asyncio
+import re
 
 import pytest
 
@@ -13,6 +14,8 @@ from wait import until
 
 pytestmark = needs(CHROMIUM)
 CITIES = ("mumbai", "pune", "delhi")
+_DIMMED = """[...document.querySelectorAll("body *")]
+  .filter((element) => getComputedStyle(element).filter.includes("opacity")).map(({ id }) => id)"""
 # The test calls the player's check of each second, and counts the seconds until the player looks for a node.
 _MANUAL_SECONDS = """
   const [checks, realFetch] = [[], window.fetch];
@@ -87,10 +90,38 @@ async def test_page_shows_failed_nodes_even_its_own(nodes, page):
     await nodes["pune"].crash()
     await page.wait_for_selector('#nodes tr[data-node="pune"][data-status="unreachable"]')
     await page.wait_for_selector('#events li[data-kind="unreachable"][data-node="pune"]')
+    assert await page.inner_text('#nodes tr[data-node="pune"] .number >> nth=0') == "–"  # its viewers
 
     await nodes["mumbai"].crash()  # the page continues with another node
     await page.wait_for_selector("body[data-connection=live]")
     await page.wait_for_selector('#nodes tr[data-node="mumbai"]:not([data-status="alive"])')
+    assert await page.get_attribute("#other-page:visible", "href") == nodes["delhi"].admin
+    assert await page.is_hidden("#outdated")
+    assert await page.evaluate(_DIMMED) == []
+
+    await nodes["delhi"].crash()  # the last one
+    notice = await page.inner_text("#outdated:visible")
+    assert re.fullmatch(r"Not live: all figures are from .*\d:\d\d:\d\d.*", notice)
+    assert set(await page.evaluate(_DIMMED)) >= {"totals", "summary", "map", "nodes-section"}
+    await asyncio.sleep(1.5)
+    assert await page.inner_text("#outdated") == notice
+
+
+@pytest.mark.nightly
+async def test_events_of_a_restarted_node_begin_with_the_earlier_ones(cluster, page, tmp_path):
+    settings = {"admin_bind": reserve_address(), "node_state_path": tmp_path / "state"}
+    node = await cluster.start_node("mumbai", **settings)
+    await block_stream(page)
+    await page.goto(node.admin)
+    other = await cluster.start_node("pune")
+    await cluster.wait_until_joined("mumbai", "pune")
+    await other.crash()
+    loss = '#events li[data-node="pune"][data-kind="unreachable"]'
+    await page.wait_for_selector(loss)
+    await asyncio.to_thread(node.stop)
+    await cluster.start_node("mumbai", **settings)
+    await page.reload()
+    await page.wait_for_selector(loss)
 
 
 @pytest.mark.speed

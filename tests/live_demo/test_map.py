@@ -146,6 +146,7 @@ async def check_summary(drawn, page):
     assert await page.locator("#summary h3").all_inner_texts() == names
     assert await page.locator("#summary .verdict").all_text_contents() == ["ok"] * 5
     assert await page.locator("#summary .next:visible").count() == 0
+    assert await page.text_content("[data-answer=trouble]") == "In troubleok0%nobody"
 
     zone = f"<img src=a>{'x' * 200}"
     await drawn.change_view(viewers=unwell(zone))
@@ -154,10 +155,14 @@ async def check_summary(drawn, page):
     assert "warning3.2%their token is invalid (40)" in refused
     assert f"critical1 stuck/live/{zone}.m3u8 stands still in {zone}" in streams
     assert f"critical2 zonessegments arrive too late: {zone}/jio 75%" in places
-    assert await page.locator("#summary code:visible").all_inner_texts() == [
+    assert await page.locator("#summary :is(code, a):visible").all_inner_texts() == [
         *("edge monsoon status", "EdgeViewersInTrouble", "edge keys", "EdgeTokensRefused"),
         *("edge origins", "EdgeStreamStuck", "edge monsoon status", "EdgeViewersInTrouble"),
     ]
+    async with page.expect_popup() as opened:
+        await page.click("#summary a:text('EdgeStreamStuck')")
+    assert (await (await opened.value).inner_text("body")).startswith("# EdgeStreamStuck")
+    await (await opened.value).close()
     assert (await page.text_content("#summary-state")).startswith("In trouble: critical. Refused: warning")
     assert await overflowing_elements(page) == []
     for scheme in ("light", "dark"):
@@ -168,6 +173,7 @@ async def check_summary(drawn, page):
     trouble, _, streams, _, capped = await page.locator("#summary [data-answer]").all_text_contents()
     assert "unknown?on this side: 0%" in trouble
     assert "warning1 movedon this side: /live/a.m3u8 now comes from http://b" in streams
+    assert "advancing" not in streams  # the moved one is the only one
     assert "600 viewers: players stalled there300 kbit/s in pune/jio (600)" in capped
     assert (await page.inner_text("#other-side")).startswith("Unknown: 23 viewers in goa.")
     rows = await page.locator("#audience li").all_text_contents()

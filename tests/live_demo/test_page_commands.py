@@ -69,6 +69,49 @@ async def test_token_is_requested_once_and_kept_in_the_tab_only(nodes, page):
     await wait_for(page, f"{report}.includes('Purged url:/live/9.m4s on')")
 
 
+@pytest.mark.nightly(but="curly")
+@pytest.mark.parametrize(
+    "wrong", [f"“{TOKEN}”", "टोकन", "a\x01b", "x" * 20_000], ids=["curly", "hindi", "control", "long"]
+)
+async def test_any_wrong_token_is_refused_and_can_be_replaced(nodes, page, wrong):
+    await page.goto(nodes["mumbai"].admin)
+    await enter_token(page, wrong)
+    for _ in range(2):  # the tab has stored it
+        await page.wait_for_selector("#token-state:text-is('The node refused this token.')")
+        await page.wait_for_selector("#source:text-is('the node needs a valid token')")
+        await page.reload()
+    await enter_token(page, TOKEN)
+    await page.wait_for_selector("body[data-connection=live]")
+    assert await page.is_hidden("#token-section")
+
+
+@pytest.mark.nightly
+async def test_token_for_reading_can_be_replaced(cluster, page, tmp_path):
+    (tmp_path / "tokens").write_text(
+        "read a a-token-that-may-only-read\npurge b a-token-that-may-also-purge\n"
+    )
+    node = await cluster.start_node("mumbai", admin_tokens_file=tmp_path / "tokens")
+    await page.goto(node.admin)
+    await enter_token(page, "a-token-that-may-only-read")
+    await submit(page, "purge", "failed", "has role read", value="/live/7.m4s")
+    await page.click("#change-token")
+    await enter_token(page, "a-token-that-may-also-purge")
+    await submit(page, "purge", "done", "Purged url:/live/7.m4s")
+
+
+@pytest.mark.nightly
+async def test_no_level_is_forced_until_one_is_chosen(cluster, page):
+    node = await cluster.start_node("mumbai")
+    orders = []
+    page.on("request", lambda request: request.method == "POST" and orders.append(request.post_data_json))
+    await page.goto(node.admin)
+    await page.wait_for_selector("body[data-connection=live]")
+    await page.click("#override button[type=submit]")
+    assert await page.evaluate("document.activeElement.name") == "level"
+    await submit(page, "override", "done", "to level 1", level="1")
+    assert [order["level"] for order in orders] == [1]
+
+
 @pytest.mark.nightly
 async def test_purge_and_override(cluster, nodes, page):
     await page.goto(nodes["mumbai"].admin)

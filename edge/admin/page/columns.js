@@ -14,7 +14,7 @@ export const COLUMNS = [
   { id: "viewers", number: true, key: ({ load }) => load?.streams, text: ({ load }) => (load ? `${load.streams} / ${load.capacity}` : "–") },
   { id: "load", number: true, key: ({ load }) => load?.ratio, text: ({ load }) => (load ? `${Math.round(100 * load.ratio)}%` : "–") },
   { id: "mbps", number: true, key: ({ load }) => load?.mbps, text: ({ load }) => (load ? load.mbps.toFixed(1) : "–") },
-  { id: "reported", number: true, key: ({ load }) => load?.age_s, text: ({ load }) => (load ? `${load.age_s.toFixed(1)} s ago` : "–") },
+  { id: "reported", number: true, key: ({ age_s }) => age_s, text: ({ age_s }) => (age_s === undefined ? "–" : `${age_s.toFixed(1)} s ago`) },
   { id: "rtt", number: true, key: ({ link }) => link?.rtt_ms, text: ({ link }) => (link ? `${link.rtt_ms.toFixed(1)} ms` : "–") },
 ];
 

@@ -33,6 +33,11 @@ export function markersOf(members, places) {
   return [...byPlace].map(([place, members]) => ({ key: `place ${place}`, place, members }));
 }
 
+/** A member's load; null if it is gone, because its last report no longer holds. */
+export function currentLoad({ status, load }) {
+  return status === "unreachable" || status === "left" ? null : load;
+}
+
 /** Totals of a marker's members. `sideOf` returns a node's side of the partition. */
 export function summarize(members, sideOf) {
   const counts = { alive: 0, suspect: 0, unreachable: 0, left: 0 };
@@ -43,7 +48,7 @@ export function summarize(members, sideOf) {
     if (side) sum[side] += 1;
     if (side === "far" || status === "unreachable") sum.disconnected += 1;
     if (link) [sum.loss, sum.measured] = [sum.loss + link.loss, sum.measured + 1];
-    if (!load || status === "unreachable" || status === "left") continue;
+    if (!currentLoad({ status, load })) continue;
     sum.streams += load.streams;
     sum.capacity += load.capacity;
     sum.level = Math.max(sum.level, load.level);

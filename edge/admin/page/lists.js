@@ -32,8 +32,9 @@ export class EventList {
     this.reset("");
   }
 
-  draw({ self, events, members }) {
-    if (self !== this.node || (events.length && events.at(-1).id < this.newestId)) this.reset(self);
+  draw({ self, uptime_s, events, members }) {
+    if (self !== this.node || uptime_s < this.uptime_s || events.at(-1)?.id < this.newestId) this.reset(self);
+    this.uptime_s = uptime_s;
     const added = events.filter((event) => event.id > this.newestId);
     const shown = added.filter((event) => this.add(event, members.length > LARGE_CLUSTER));
     for (const line of this.lines.splice(EVENTS_MAX)) line.item.remove();
@@ -55,6 +56,8 @@ export class EventList {
 
   /** Add an event to the list; false if the line of a partition already tells it. */
   add(event, merge) {
+    const startedAt = Date.now() / 1000 - this.uptime_s;
+    if (this.partition?.began < startedAt && event.time > startedAt) this.partition = null; // an earlier process saw it
     if (this.partition?.covers(event)) return false;
     if (PARTITION_KINDS.includes(event.kind)) this.addToPartition(event);
     else if (this.partition?.addLost(event)) setText(this.partitionItem.lastChild, this.partition.text);

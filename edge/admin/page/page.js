@@ -8,14 +8,14 @@
  * body[data-partition] and #banner[data-state]: majority|minority|changing or empty, #banner[data-partition][data-mode],
  * #banner li[data-kind], #streams li[data-state=stuck|moved], #reroutes li[data-phase], #timeline .mode[data-mode][data-level], #timeline .mark[data-kind],
  * in the demo only: #match button[data-moment][aria-current], #match .story, #faults button[data-fault][aria-pressed],
- * #other-side li, #audience li, #popular li, #services tr[data-service], #events li[data-kind][data-node], #purge and #override [role=status][data-outcome=waiting|done|failed],
- * #player video, #player[data-engine=native|hlsjs|none][data-source=public|admin],
+ * #other-side, #audience li, #popular li, #services tr[data-service], #events li[data-kind][data-node], #purge and #override [role=status][data-outcome=waiting|done|failed],
+ * #player video, #player[data-engine=native|hlsjs|dashjs|none][data-source=public|admin],
  * #player[data-nodes] (names, most recent first; hls.js only).
  */
 import { Actions } from "./actions.js";
 import { drawAudience } from "./audience.js";
 import { findDemo } from "./demo.js";
-import { byId, setText } from "./dom.js";
+import { byId, set, setText } from "./dom.js";
 import { drawPopular, EventList } from "./lists.js";
 import { ClusterMap } from "./map.js";
 import { describeOrigins, drawOrigins } from "./origins.js";
@@ -41,12 +41,23 @@ const monsoon = new Polled("/v1/monsoon", token);
 const originStatus = new Polled("/v1/origins", token);
 const player = new Player(byId("player"), new URLSearchParams(location.search).get("player"), token, monsoon);
 const actions = new Actions(token);
-let latestView = null;
+let viewAt = null; // when the latest view came
 
 /** Show the nodes of one place on the map and in the table; "" for all. */
 function selectPlace(place) {
   map.expand(place);
   table.selectPlace(place);
+}
+
+/** Without views, the style sheet dims all figures. A page cannot be reloaded from a node that has failed, so it names the one in use. */
+function drawConnection(state, text, base = location.origin) {
+  document.body.dataset.connection = state;
+  setText(byId("source"), text);
+  byId("outdated").hidden = state === "live" || !viewAt;
+  if (state === "lost" && viewAt) setText(byId("outdated"), `Not live: all figures are from ${viewAt.toLocaleString()}.`);
+  byId("other-page").hidden = base === location.origin || !/^https?:/.test(base);
+  set(byId("other-page"), { href: base });
+  setText(byId("other-page"), `to reload, use ${base}`);
 }
 
 function drawTotals(view) {
@@ -60,14 +71,13 @@ function drawTotals(view) {
 
 watchView(location.origin, token, {
   onView(view, base) {
-    document.body.dataset.connection = "live";
-    setText(byId("source"), `as seen by ${view.self}`);
+    viewAt = new Date();
+    drawConnection("live", `as seen by ${view.self}`, base);
     drawTotals(view);
     drawSummary(view);
     drawAudience(byId("audience"), view.viewers.by_stream);
     monsoon.update(base);
     originStatus.update(base);
-    latestView = view;
     drawBanner(byId("banner"), view, monsoon);
     drawStreams(byId("streams"), view);
     drawReroutes(byId("reroutes"), view);
@@ -83,9 +93,5 @@ watchView(location.origin, token, {
     findDemo(view);
     actions.update(base, view, monsoon.status);
   },
-  onLost(next) {
-    document.body.dataset.connection = "lost";
-    setText(byId("source"), `the node does not respond; trying ${next}`);
-    if (latestView) drawBanner(byId("banner"), latestView, monsoon);
-  },
+  onLost: (reason) => drawConnection("lost", reason),
 });

@@ -12,7 +12,8 @@ export function sideByName(view) {
 }
 
 /**
- * Show the partition, this node's mode and its shortages; hide the banner if there is nothing to say.
+ * Show the partition, this node's mode and its shortages; hide the banner if there is nothing to say. What a node
+ * only watches, at level 0, is left to the timeline.
  * @param {import("./polled.js").Polled} source of /v1/monsoon
  */
 export function drawBanner(banner, view, { status: monsoon, isOutdated }) {
@@ -21,7 +22,7 @@ export function drawBanner(banner, view, { status: monsoon, isOutdated }) {
   const [partitionText, modeText, shortages] = banner.children;
   setText(partitionText, partition ? describePartition(partition, view.members.length) : "");
   const unknown = isOutdated ? `Monsoon mode of ${view.self} is unknown: the node does not answer.` : "";
-  setText(modeText, monsoon && (monsoon.mode !== "clear" || monsoon.shortages.length) ? describeMode(monsoon) : unknown);
+  setText(modeText, monsoon && (monsoon.level || monsoon.shortages.length) ? describeMode(monsoon) : unknown);
   drawLines(shortages, "data-kind", (monsoon?.shortages ?? []).map(describeShortage), "edge monsoon status");
   banner.hidden = !partitionText.textContent && !modeText.textContent;
   set(banner, { "data-state": state, "data-partition": partition?.id ?? "", "data-mode": monsoon?.mode ?? "" });
@@ -52,11 +53,11 @@ function describeFarSide({ lost, lost_zones }) {
   return zones.slice(0, ZONES_MAX).join(", ") + (rest > 0 ? ` and ${rest} more ${rest === 1 ? "zone" : "zones"}` : "");
 }
 
-function describeMode({ self, mode, level, since, reason, shortages }) {
+function describeMode({ self, mode, level, since, reason, conditions = reason, shortages }) {
   const age = duration(Math.max(0, Date.now() / 1000 - since));
   const summary = `Monsoon mode of ${self}: ${mode}, level ${level}, for ${age}`;
   if (shortages.length) return `${summary}.`;
-  return `${summary} (${reason}).${shortages ? " No remedy is applied at this node." : ""}`;
+  return `${summary} (${conditions}). No remedy is applied at this node.`;
 }
 
 /** Seconds as text: "12 s", "3 min 5 s", "2 h 4 min". */

@@ -1,14 +1,14 @@
 /**
- * The video player: hls.js if it is installed, because it changes to lower bitrates without a pause, else the browser's
- * own HLS support. Switches to another node on errors. If the browser reaches no node's public port, as with
+ * The video player, for any stream that the page lists: dash.js for DASH; for HLS, hls.js if it is installed, because it changes
+ * to lower bitrates without a pause, else the browser's own. Switches to another node on errors. If the browser reaches no node's public port, as with
  * `kubectl port-forward`, it plays through the admin port. It always plays a protected stream there, because
  * a public port would count it as a refused viewer.
  */
-import { element, setText } from "./dom.js";
+import { drawList, element, setText } from "./dom.js";
 
-const PLAYLIST = "/live/main.m3u8";
+const USUAL_STREAM = "/live/main.m3u8"; // played while no other is known
 const HLS_TYPE = "application/vnd.apple.mpegurl";
-const LIBRARY = "/page/vendor/hls.min.js";
+const NAMES = { native: "the browser's HLS player", hlsjs: "hls.js", dashjs: "dash.js" };
 const NODES_MAX = 4;
 const PROBED_MAX = 3; // nodes, besides the one of the page or of the latest attempt
 const PROBE_WAIT_MS = 2000;
@@ -32,13 +32,17 @@ export class Player {
     this.nodes = section.querySelector("#player-nodes");
     this.bases = []; // public URLs; first that of the node that sends the views
     this.admin = null; // name and admin URL of that node
-    this.preview = ""; // path of a protected stream at the admin port
+    this.choice = section.querySelector("select");
+    this.picked = ""; // the stream that the user has chosen
+    this.stream = USUAL_STREAM;
+    this.preview = ""; // its path at the admin port, if it is protected
     this.nodeByHost = new Map();
     this.recentNodes = [];
-    this.hls = null;
+    this.library = null; // the running hls.js or dash.js
     this.attempt = null; // to play from one URL; null while the player looks for a node
     this.patience_s = PATIENCE_MIN_S;
-    this.video.addEventListener("error", () => this.hls || this.onError());
+    this.video.addEventListener("error", () => this.library || this.onError());
+    this.choice.addEventListener("change", () => (this.picked = this.choice.value));
     setInterval(() => this.check(), 1000);
   }
 
@@ -51,9 +55,20 @@ export class Player {
     this.admin.name = view.self; // a forwarded port may lead to another node now
     this.bases = [...new Set([self, ...alive].map((member) => member?.public).filter(Boolean))];
     this.nodeByHost = new Map(view.members.filter((member) => member.public).map((member) => [new URL(member.public).host, member.name]));
-    this.preview = view.preview ?? this.preview;
-    if (isFirst) this.start([...this.bases.slice(0, 1), ...sample(this.bases.slice(1), PROBED_MAX)]);
-    else if (this.attempt && this.attempt.preview !== this.preview) this.restart();
+    if (isFirst || this.attempt) this.selectStream(view);
+    const hasChanged = this.attempt && (this.attempt.stream !== this.stream || this.attempt.preview !== this.preview);
+    if (isFirst || hasChanged) this.start([...this.bases.slice(0, 1), ...sample(this.bases.slice(1), PROBED_MAX)]);
+  }
+
+  /** Offer the streams of a view. Unless the user has picked one, a stream that is not among them yields to the largest. */
+  selectStream({ viewers: { by_stream = [], streams }, preview = "", protected: guarded = [] }) {
+    const listed = [...[...by_stream, ...streams.stuck].map(({ stream }) => stream), ...streams.advancing].filter((name) => name.startsWith("/"));
+    this.stream = this.picked || (listed.includes(this.stream) ? this.stream : (listed[0] ?? this.stream));
+    const path = `/v1/preview${this.stream}`;
+    const isProtected = listed.includes(this.stream) ? guarded.includes(this.stream) : this.preview === path; // a preview keeps no stream listed
+    this.preview = isProtected ? path : this.stream === USUAL_STREAM ? preview : "";
+    drawList(this.choice, [...new Set([this.stream, ...listed])].sort(), () => new Option(), setText);
+    if (this.choice.value !== this.stream) this.choice.value = this.stream;
   }
 
   /** Start again, at another node if there is one. */
@@ -68,11 +83,7 @@ export class Player {
     this.attempt = null;
     const engine = await this.chooseEngine();
     this.section.dataset.engine = engine;
-    if (engine === "none") {
-      setText(this.state, "This browser cannot play HLS by itself, and this installation of edge has no hls.js. Use Chromium 142 or newer, or Safari.");
-      return;
-    }
-    const probes = this.preview ? [] : bases.map(probe);
+    const probes = this.preview ? [] : bases.map((base) => probe(base, this.stream));
     const first = Promise.any(probes).catch(() => "");
     const waited = new Promise((resolve) => setTimeout(resolve, PROBE_WAIT_MS, ""));
     const base = await firstInOrder(probes, waited);
@@ -81,43 +92,55 @@ export class Player {
   }
 
   async chooseEngine() {
+    if (this.stream.endsWith(".mpd")) return (await loadLibrary("dashjs", "dash.min.js"))?.supportsMediaSource() ? "dashjs" : "none";
     if (this.forcedEngine === "native") return "native";
-    if (await loadLibrary()) return "hlsjs";
+    if ((await loadLibrary("Hls", "hls.min.js"))?.isSupported()) return "hlsjs";
     return this.video.canPlayType(HLS_TYPE) !== "" && this.forcedEngine !== "hlsjs" ? "native" : "none";
   }
 
   /** Play from the public URL `base`; through the admin port for "". Returns the attempt. */
   play(engine, base) {
-    const { preview } = this;
+    const { stream, preview } = this;
     const relay = base && !preview ? null : this.admin;
-    const url = relay ? relay.base + (preview || `/v1/play${PLAYLIST}`) : `${base}/v1/route${PLAYLIST}`;
-    const attempt = { base, relay, preview, refusedToken: null, age_s: 0, played_s: 0, stalled_s: 0, position: 0, failed: false };
+    const url = relay ? relay.base + (preview || `/v1/play${stream}`) : `${base}/v1/route${stream}`;
+    const attempt = { base, relay, stream, preview, refusedToken: null, age_s: 0, played_s: 0, stalled_s: 0, position: 0, failed: false };
     this.attempt = attempt;
     this.section.dataset.source = relay ? "admin" : "public";
-    if (engine === "native" && relay && this.token.value) { // the browser's player cannot send the token
-      const reason = preview ? "The stream is protected" : "This browser reaches no node's public port";
-      setText(this.state, `${reason}. To play through the admin port, edge needs hls.js: install npm, and build edge again.`);
-      attempt.failed = true;
+    this.library?.destroy();
+    this.library = null;
+    this.video.removeAttribute("src");
+    if (engine === "none" || (engine === "native" && relay && this.token.value)) { // the browser's player cannot send the token
+      this.video.load(); // ends the former stream
+      setText(this.state, "To play this stream here, edge needs hls.js and dash.js: install npm, and build edge again.");
+      attempt.refusedToken = this.token.value;
       return attempt;
     }
+    // A playlist may name any host, so the token goes only to the route in use.
+    const headersFor = (target) => (relay && new URL(target).href.startsWith(relay.base + (preview ? "/v1/preview/" : "/v1/play/")) ? this.token.headers : {});
     if (engine === "native") this.video.src = url;
-    else this.startLibrary(url, relay);
+    else this.library = engine === "dashjs" ? this.startDash(url, relay, headersFor) : this.startHls(url, relay, headersFor);
     this.video.play().catch((error) => {
       if (error.name === "NotAllowedError") setText(this.state, "press play to start");
     });
     return attempt;
   }
 
-  startLibrary(url, relay) {
-    this.hls?.destroy();
-    const route = this.preview ? "/v1/preview/" : "/v1/play/";
+  startDash(url, relay, headersFor) {
+    const dash = window.dashjs.MediaPlayer().create();
+    dash.updateSettings({ streaming: { utcSynchronization: { enabled: false } } }); // it would ask a server on the internet
+    dash.addRequestInterceptor(async (request) => Object.assign(request, { headers: { ...request.headers, ...headersFor(request.url) } }));
+    dash.on("fragmentLoadingCompleted", ({ request }) => this.onSegment(relay, request.url));
+    dash.on("error", ({ error }) => this.onError(error.data?.response?.status));
+    dash.initialize(this.video, url, true);
+    return dash;
+  }
+
+  startHls(url, relay, headersFor) {
     const xhrSetup = (request, target) => {
-      if (!relay || !new URL(target).href.startsWith(relay.base + route)) return; // a playlist may name any host
       request.open("GET", target, true);
-      for (const [name, value] of Object.entries(this.token.headers)) request.setRequestHeader(name, value);
+      for (const [name, value] of Object.entries(headersFor(target))) request.setRequestHeader(name, value);
     };
     const hls = new window.Hls({ liveSyncDurationCount: 3, xhrSetup });
-    this.hls = hls;
     if (!relay) leaveLostZones(hls);
     hls.on(window.Hls.Events.FRAG_LOADED, (_, data) => this.onSegment(relay, data.networkDetails?.responseURL));
     hls.on(window.Hls.Events.ERROR, (_, data) => {
@@ -127,11 +150,12 @@ export class Player {
     });
     hls.loadSource(url);
     hls.attachMedia(this.video);
+    return hls;
   }
 
   onError(status) {
     if (!this.attempt) return;
-    if (this.attempt.preview && (status === 403 || !this.hls)) { // the browser's player does not tell the status
+    if (this.attempt.preview && (status === 403 || !this.library)) { // the browser's player does not tell the status
       setText(this.state, "The stream is protected. It plays here after a login with an admin token of the role operate.");
       this.attempt.refusedToken = this.token.value;
       this.attempt.failed = true;
@@ -179,7 +203,7 @@ export class Player {
   describe() {
     const { video, attempt: { relay, preview }, monsoon: { status } } = this;
     if (!video.videoHeight) return;
-    const engine = this.section.dataset.engine === "native" ? "the browser's HLS player" : "hls.js";
+    const engine = NAMES[this.section.dataset.engine];
     const limit = status?.measures.cap_kbps ? `; ${status.self} allows ${status.measures.cap_kbps} kbit/s` : "";
     setText(this.state, `${video.videoHeight}p with ${engine}, ${this.buffered_s.toFixed(1)} s buffered${limit}`);
     const names = this.recentNodes.slice(0, NODES_MAX).join(", ");
@@ -209,8 +233,8 @@ function leaveLostZones(player) {
 }
 
 /** Resolves to `base` if a node answers there, with any status; rejects otherwise. HEAD does not count as a viewer. */
-async function probe(base) {
-  const url = `${base}/v1/route?format=json&path=${encodeURIComponent(PLAYLIST)}`;
+async function probe(base, stream) {
+  const url = `${base}/v1/route?format=json&path=${encodeURIComponent(stream)}`;
   await fetch(url, { method: "HEAD", cache: "no-store", signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) });
   return base;
 }
@@ -230,17 +254,12 @@ function sample(items, count) {
   return Array.from({ length: Math.min(count, rest.length) }, () => rest.splice(Math.floor(Math.random() * rest.length), 1)[0]);
 }
 
-/** Load hls.js once; false if it is not installed. */
-function loadLibrary() {
-  if (window.Hls) return Promise.resolve(window.Hls.isSupported());
-  return new Promise((resolve) => {
-    const script = element("script");
-    script.src = LIBRARY;
-    script.onload = () => resolve(window.Hls.isSupported());
-    script.onerror = () => {
-      script.remove();
-      resolve(false);
-    };
-    document.head.append(script);
-  });
+/** The global object of a library in /page/vendor, which is loaded once; undefined if it is not installed. */
+async function loadLibrary(name, file) {
+  if (!window[name]) {
+    const script = Object.assign(element("script"), { src: `/page/vendor/${file}` });
+    await new Promise((resolve) => document.head.append(Object.assign(script, { onload: resolve, onerror: resolve })));
+    script.remove();
+  }
+  return window[name];
 }

@@ -1,5 +1,5 @@
 /** The answers about viewers on top of the page, from `viewers` of a view. The node decides the levels. */
-import { byId, count, drawLines, drawList, element, listNames, set, setText } from "./dom.js";
+import { byId, count, drawList, element, listNames, set, setText } from "./dom.js";
 
 const LEVELS = ["ok", "warning", "critical"];
 const LINES_MAX = 3; // of an answer
@@ -9,7 +9,7 @@ const PLACES_MAX = 8; // that a node lists
 export function drawSummary({ totals, members, viewers }) {
   const capacity = members.reduce((sum, { status, load }) => sum + (status === "alive" && load ? load.capacity : 0), 0);
   setText(byId("total-streams"), count(totals.streams));
-  setText(byId("total-capacity"), capacity ? `${Math.round((100 * totals.streams) / capacity)}% of the capacity of ${count(capacity)}` : "");
+  setText(byId("total-capacity"), capacity ? `${Math.round((100 * totals.streams) / capacity)}% of the ${count(capacity)} who fit at the bitrates that they want` : "");
   const answers = {
     trouble: affected(viewers.trouble, ""),
     refused: affected(viewers.refused, " in the last 30 s"),
@@ -18,7 +18,8 @@ export function drawSummary({ totals, members, viewers }) {
     capped: capped(viewers.capped),
   };
   const { unknown } = viewers;
-  drawLines(byId("other-side"), "data-state", unknown ? [otherSide(unknown)] : []);
+  byId("other-side").hidden = !unknown;
+  if (unknown) drawOtherSide(byId("other-side"), unknown);
   const problems = unknown ? ["Viewers beyond the partition: unknown"] : [];
   for (const root of document.querySelectorAll("#summary [data-answer]")) {
     const known = answers[root.dataset.answer];
@@ -39,11 +40,13 @@ function onThisSide(answer) {
   return { ...answer, lines: [`on this side: ${answer.lines[0]}`, ...answer.lines.slice(1)] };
 }
 
-function otherSide({ nodes, zones, viewers, missing, command, runbook }) {
+function drawOtherSide({ children: [title, text, next] }, { nodes, zones, viewers, missing, ...cause }) {
   const where = listNames(zones.map((zone) => zone || "no zone"), ZONES_MAX);
   const state = `${nodes === 1 ? "Their node is" : `Their ${nodes} nodes are`} cut off or down.`;
   const unseen = missing ? ` Not seen on this side since: ${count(missing)}.` : "";
-  return ["unknown", `Unknown: ${countViewers(viewers)} in ${where}.`, ` ${state}${unseen} Run "${command}"; runbook ${runbook}.`];
+  setText(title, `Unknown: ${countViewers(viewers)} in ${where}.`);
+  setText(text, ` ${state}${unseen} `);
+  drawNextStep(next, cause);
 }
 
 /** Unchanged texts are not touched, so that a command can be selected and copied. */
@@ -56,15 +59,21 @@ function drawAnswer(root, answer) {
   drawList(list, lines, () => element("li"), setText);
   next.hidden = !(cause && isProblem(answer));
   if (next.hidden) return;
-  if (!next.firstChild) next.append("Run ", element("code"), element("span", "", "", element("br"), "Runbook ", element("code")));
-  setText(next.firstElementChild, cause.command);
-  next.lastChild.hidden = !cause.runbook;
-  setText(next.lastChild.lastChild, cause.runbook ?? "");
+  drawNextStep(next, cause);
+}
+
+/** The command that says more, and a link to the runbook if there is one. */
+function drawNextStep(root, { command, runbook = "" }) {
+  if (!root.firstChild) root.append("Run ", element("code"), element("span", "", "; runbook ", Object.assign(element("a"), { target: "_blank" })));
+  setText(root.firstElementChild, command);
+  root.lastChild.hidden = !runbook;
+  setText(root.querySelector("a"), runbook);
+  set(root.querySelector("a"), { href: `/runbooks/${encodeURIComponent(runbook)}` });
 }
 
 /** Viewers in trouble, or refused ones. */
 function affected({ level, viewers, share, reasons }, period) {
-  const total = countViewers(viewers) + period;
+  const total = (viewers ? countViewers(viewers) : "nobody") + period;
   const lines = level === "ok" ? [] : limit(reasons.map((reason) => `${reason.text} (${count(reason.viewers)})`));
   return { level, value: viewers ? percent(share) : "0%", lines: lines.length ? lines : [total], cause: reasons[0] };
 }
@@ -84,7 +93,8 @@ function streams({ level, advancing, stuck, moved = [], command, runbook }) {
     ...moved.map(({ stream, to }) => `${stream} now comes from ${to}`),
   ]);
   const value = Object.entries({ stuck, moved }).filter(([, found]) => found.length).map(([state, found]) => `${found.length} ${state}`).join(", ");
-  return { level, value, lines: advancing.length ? [...lines, `${advancing.length} advancing`] : lines, cause: { command, runbook } };
+  const others = advancing.filter((name) => !moved.some(({ stream }) => stream === name)).length;
+  return { level, value, lines: others ? [...lines, `${others} more advancing`] : lines, cause: { command, runbook } };
 }
 
 function places(all, reasons) {
@@ -107,7 +117,7 @@ function limit(lines) {
 }
 
 function countViewers(number) {
-  return `${number ? count(number) : "no"} ${number === 1 ? "viewer" : "viewers"}`;
+  return `${count(number)} ${number === 1 ? "viewer" : "viewers"}`;
 }
 
 function placeName({ zone, isp }) {

@@ -1,7 +1,7 @@
 /** The table of nodes, with search, filters, sorting and pages. */
 import { COLUMNS, matches, sortMembers } from "./columns.js";
 import { byId, element, set, setText, shape } from "./dom.js";
-import { groupByPlace } from "./groups.js";
+import { currentLoad, groupByPlace } from "./groups.js";
 import { sideByName } from "./partition.js";
 
 const FULL = 0.9;
@@ -67,7 +67,13 @@ export class NodeTable {
     const sideOf = sideByName(view);
     const places = groupByPlace(view.members);
     this.updatePlaces(places.names);
-    const members = view.members.map((member) => ({ ...member, self: member.name === view.self, side: sideOf(member.name) }));
+    const members = view.members.map((member) => ({
+      ...member,
+      self: member.name === view.self,
+      side: sideOf(member.name),
+      load: currentLoad(member),
+      age_s: member.load?.age_s,
+    }));
     const found = sortMembers(members.filter((member) => matches(member, this.filter, places)), this.order.id, this.order.descending);
     const pages = Math.max(1, Math.ceil(found.length / ROWS_PER_PAGE));
     this.page = Math.max(0, Math.min(pages - 1, this.page));

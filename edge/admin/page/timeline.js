@@ -48,7 +48,7 @@ function partitionSpans(view, now) {
   const spans = [];
   let started = null;
   for (const event of view.events) {
-    if (event.kind === "partition") started ??= event.time;
+    if (event.kind === "partition") started = event.time;
     if (event.kind === "healed") {
       spans.push({ from: started ?? 0, to: event.time }); // the node may have forgotten the start
       started = null;

@@ -10,45 +10,43 @@ export class Token {
   /** @param {HTMLElement} section contains the form; hidden unless a token is required */
   constructor(section) {
     this.section = section;
-    this.value = sessionStorage.getItem(STORAGE_KEY) ?? "";
-    this.waiting = [];
+    this.use(sessionStorage.getItem(STORAGE_KEY) ?? "");
+    byId("change-token").addEventListener("click", () => this.ask("Enter another token."));
     section.querySelector("form").addEventListener("submit", (event) => {
       event.preventDefault();
-      this.store(byId("token").value.trim());
+      this.use(byId("token").value.trim());
     });
   }
 
-  /** Headers for a request. */
+  /** Headers for a request. A header takes only printable bytes, so that the node can judge whatever was pasted. */
   get headers() {
-    return this.value ? { Authorization: `Bearer ${this.value}` } : {};
+    const bytes = String.fromCharCode(...new TextEncoder().encode(this.value.replace(/\p{Cc}/gu, "?")));
+    return bytes ? { Authorization: `Bearer ${bytes}` } : {};
   }
 
-  /** Ask the user for a token; resolves when there is a new one. `reason` is why the node refused the request. */
-  request(reason) {
-    if (this.section.hidden) {
-      this.section.hidden = false;
-      byId("token").focus();
-    }
-    setText(byId("token-state"), this.value ? `The node refused this token: ${reason}` : "This node requires its admin token.");
-    return new Promise((resolve) => this.waiting.push(resolve));
+  ask(text) {
+    setText(byId("token-state"), text);
+    if (!this.section.hidden) return;
+    this.section.hidden = false;
+    byId("token").focus();
   }
 
-  store(value) {
-    if (!value) return;
+  use(value) {
     this.value = value;
     sessionStorage.setItem(STORAGE_KEY, value);
     byId("token").value = "";
+    byId("change-token").hidden = !value;
     this.section.hidden = true;
-    for (const resolve of this.waiting.splice(0)) resolve();
+    this.next?.resolve();
+    this.next = Promise.withResolvers(); // resolves when the user enters a token
   }
 
-  /** `fetch` with the token; asks the user for one and tries again if it is refused. `timeout_ms` is for each response. */
+  /** `fetch` with the token; if the node refuses it, the user is asked for another. `timeout_ms` is for the response. */
   async fetch(url, { timeout_ms, headers, ...options } = {}) {
-    for (;;) {
-      const signal = timeout_ms ? AbortSignal.timeout(timeout_ms) : undefined;
-      const response = await fetch(url, { signal, ...options, headers: { ...headers, ...this.headers } });
-      if (response.status !== 401) return response;
-      await this.request((await response.text()).trim());
-    }
+    const { value } = this;
+    const signal = timeout_ms ? AbortSignal.timeout(timeout_ms) : undefined;
+    const response = await fetch(url, { signal, ...options, headers: { ...headers, ...this.headers } });
+    if (response.status === 401 && value === this.value) this.ask(value ? "The node refused this token." : "This node requires its admin token.");
+    return response;
   }
 }
