@@ -118,7 +118,10 @@ def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: flo
 
 def _row(member: dict[str, Any], *, asked: bool, cut: bool) -> NodeRow:
     report = member["load"] or _NO_LOAD
-    load = _NO_LOAD if member["status"] in ("unreachable", "left") else report  # it no longer holds
+    is_gone = (
+        member["status"] in ("unreachable", "left") and not cut
+    )  # beyond a partition, it may still serve
+    load = _NO_LOAD if is_gone else report
     link = member["link"]
     return NodeRow(
         name=member["name"],

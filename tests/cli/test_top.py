@@ -91,7 +91,7 @@ def test_screen_begins_with_the_answers_about_viewers():
 
 def test_unreachable_node_has_no_viewers():
     members = [member | {"status": "unreachable"} for member in PARTITIONED["members"]]
-    rows = build_snapshot(PARTITIONED | {"members": members}, CLEAR, None).rows
+    rows = build_snapshot(PARTITIONED | {"members": members, "partition": None}, CLEAR, None).rows
     assert {(row.streams, row.ratio) for row in rows} == {(None, None)}
     assert any(row.age_s is not None for row in rows)
 

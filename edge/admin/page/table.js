@@ -71,7 +71,7 @@ export class NodeTable {
       ...member,
       self: member.name === view.self,
       side: sideOf(member.name),
-      load: currentLoad(member),
+      load: sideOf(member.name) === "far" ? member.load : currentLoad(member), // it may still serve
       age_s: member.load?.age_s,
     }));
     const found = sortMembers(members.filter((member) => matches(member, this.filter, places)), this.order.id, this.order.descending);
