@@ -155,7 +155,7 @@ def _viewers_line(head: ClusterSummary) -> Text:
     line = Text("Viewers".ljust(NAME_WIDTH))
     line.append(format_count(head.streams), "bold").append(", ")
     line.append(f"{head.ratio:.0%}", _load_colour(head.ratio))
-    return _line(line.append(f" of the {format_count(head.capacity)} who fit at the bitrates that they want"))
+    return _line(line.append(f" of the {format_count(head.capacity)} who fit without a bitrate cap"))
 
 
 def _traffic_line(head: ClusterSummary) -> Text:

@@ -81,7 +81,7 @@ def draw(data, width, height, *, monsoon=CLEAR, outage=None):
 
 def test_screen_begins_with_the_answers_about_viewers():
     assert draw(PARTITIONED, 80, 24)[1:6] == [
-        "Viewers       145, 72% of the 200 who fit at the bitrates that they want",
+        "Viewers       145, 72% of the 200 who fit without a bitrate cap",
         "In trouble    ok: none",
         "Refused       ok: none",
         "Live streams  ok: 1 advancing; /live/a.m3u8",

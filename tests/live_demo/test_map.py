@@ -5,6 +5,7 @@ import json
 
 import pytest
 
+from edge.demo.cities import CITIES as DEMO_CITIES
 from live_demo.browser import block_stream, wait_for
 from live_demo.page_checks import overflowing_elements, texts_with_contrast_below
 from needs import CHROMIUM, needs
@@ -43,13 +44,15 @@ class Map:
         await self.page.route("**/v1/stream", self._send_view)
         await self.page.goto(url)
 
-    async def show(self, zones, tags=None):
+    async def show(self, zones, tags=None, viewers=0):
         """Draw a node in each zone, edge-0 and so on. Returns the picture, and the markers by name."""
         members = [
-            self._member | {"name": f"edge-{number}", "zone": zone, "tags": tags or {}}
+            self._member
+            | {"name": f"edge-{number}", "zone": zone, "tags": tags or {}}
+            | ({"name": zone, "load": self._member["load"] | {"streams": viewers}} if viewers else {})
             for number, zone in enumerate(zones)
         ]
-        await self.change_view(self="edge-0", members=members)
+        await self.change_view(self=members[0]["name"], members=members)
         markers = {one["name"]: one for one in await self.page.evaluate(_MARKERS)}
         self._check_readable(markers)
         return await self.page.get_attribute("#map svg", "data-picture"), markers
@@ -85,6 +88,7 @@ async def test_map_and_first_screen(cluster, page):
     await drawn.open(node.admin)
     await check_zones_in_india(drawn)
     await check_other_zones(drawn)
+    await check_demo_on_a_phone(drawn)
     await drawn.change_view(viewers=WELL | {"by_stream": by_stream(1)})
     await check_first_screen(page)
     await check_summary(drawn, page)
@@ -122,6 +126,14 @@ async def check_other_zones(drawn):
         assert await drawn.page.is_hidden("#map .land")
     _, markers = await drawn.show([f"us-east-1{letter}" for letter in "abcdef"] * 4)
     assert len(markers) == 6
+
+
+async def check_demo_on_a_phone(drawn):
+    """At the peak of its match."""
+    size = drawn.page.viewport_size
+    await drawn.page.set_viewport_size({"width": 360, "height": 740})
+    await drawn.show([city.name for city in DEMO_CITIES], viewers=150)
+    await drawn.page.set_viewport_size(size)
 
 
 async def check_first_screen(page):

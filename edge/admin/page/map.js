@@ -20,6 +20,7 @@ const TITLE_HEIGHT = 18; // of an expanded place
 const NAMES_FROM = 46; // the pitch from which there is space for names
 const NAMED_MAX = 12; // nodes of an expanded place that have this pitch without zoom
 const READABLE = 0.82; // pixels per unit from which text is readable
+const PHONE_SCALE = 1.5; // of symbols
 const QUALITIES = ["down", "poor", "good"];
 
 export class ClusterMap {
@@ -82,7 +83,8 @@ export class ClusterMap {
     }
     const most = Math.max(VIEWERS_AT_RADIUS_MAX, ...this.markers.map((marker) => marker.sum.streams));
     for (const marker of this.markers) {
-      marker.r = RADIUS_MIN + (marker.expanded ? 0 : (RADIUS_MAX - RADIUS_MIN) * Math.sqrt(marker.sum.streams / most));
+      const isPlain = marker.expanded || this.scale >= PHONE_SCALE; // there, labels need the space
+      marker.r = RADIUS_MIN + (isPlain ? 0 : (RADIUS_MAX - RADIUS_MIN) * Math.sqrt(marker.sum.streams / most));
     }
     syncKeys(this.elementsByKey, this.markers.map((marker) => marker.key), (key) => this.addMarker(key));
     for (const marker of this.markers) this.updateMarker(marker);
@@ -165,7 +167,7 @@ export class ClusterMap {
   layOut() {
     const { zoom, scale, sites, markers } = this;
     const expanded = markers.find((marker) => marker.expanded);
-    const hasFew = expanded?.members.length <= NAMED_MAX && scale < 1.5; // a phone has no space for their names
+    const hasFew = expanded?.members.length <= NAMED_MAX && scale < PHONE_SCALE; // a phone has no space for their names
     const pitch = Math.max(hasFew ? NAMES_FROM : 0, Math.min(4, zoom.k) * PITCH) * scale;
     set(this.land, { transform: `translate(${zoom.x},${zoom.y}) scale(${zoom.k})` });
     for (const marker of markers) {
@@ -208,7 +210,7 @@ export class ClusterMap {
       return;
     }
     const { r } = marker;
-    const position = { x: side * (r + 12), "text-anchor": { "-1": "end", 0: "middle", 1: "start" }[side] };
+    const position = { x: side * (r + 11), "text-anchor": { "-1": "end", 0: "middle", 1: "start" }[side] };
     const baseline = side ? (marker.note ? -2 : 5) : r + 22;
     set(label, { ...position, y: baseline });
     set(note, { ...position, y: baseline + 15 });

@@ -56,8 +56,7 @@ function describeFarSide({ lost, lost_zones }) {
 function describeMode({ self, mode, level, since, reason, conditions = reason, shortages }) {
   const age = duration(Math.max(0, Date.now() / 1000 - since));
   const summary = `Monsoon mode of ${self}: ${mode}, level ${level}, for ${age}`;
-  if (shortages.length) return `${summary}.`;
-  return `${summary} (${conditions}). No remedy is applied at this node.`;
+  return shortages.length ? `${summary}.` : `${summary} (${conditions}).`;
 }
 
 /** Seconds as text: "12 s", "3 min 5 s", "2 h 4 min". */

@@ -9,7 +9,7 @@ const PLACES_MAX = 8; // that a node lists
 export function drawSummary({ totals, members, viewers }) {
   const capacity = members.reduce((sum, { status, load }) => sum + (status === "alive" && load ? load.capacity : 0), 0);
   setText(byId("total-streams"), count(totals.streams));
-  setText(byId("total-capacity"), capacity ? `${Math.round((100 * totals.streams) / capacity)}% of the ${count(capacity)} who fit at the bitrates that they want` : "");
+  setText(byId("total-capacity"), capacity ? `${Math.round((100 * totals.streams) / capacity)}% of the ${count(capacity)} who fit without a cap` : "");
   const answers = {
     trouble: affected(viewers.trouble, ""),
     refused: affected(viewers.refused, " in the last 30 s"),

@@ -3,7 +3,7 @@
  * degradation level as height. The node stores the history, so a new page shows the same. Times are the node's clock;
  * if it is ahead of the browser's, the newest entries are at the right edge.
  */
-import { element, set } from "./dom.js";
+import { byId, element, set } from "./dom.js";
 
 const WINDOW_MIN_S = 120;
 const WINDOW_MAX_S = 600;
@@ -12,7 +12,7 @@ const TICKS_MAX = 6;
 const TICK_FROM_EDGE = 4; // percent of the width, for half of a label
 const LEVELS = 4;
 const HEIGHT_MIN = 40; // percent, for the label of level 0
-const LABEL_MIN = 7; // percent of the width, for a label
+const LETTER_WIDTH = 8; // pixels, with a share of the padding
 const MARKS = ["partition", "island", "healed"]; // kinds of events that are marked
 
 export class Timeline {
@@ -83,7 +83,7 @@ function modeBar(period, at, now) {
 }
 
 function span(className, left, right, label) {
-  const bar = element("span", className, right - left >= LABEL_MIN ? label : "");
+  const bar = element("span", className, ((right - left) / 100) * byId("timeline").clientWidth >= LETTER_WIDTH * label.length ? label : "");
   bar.style.left = `${left}%`;
   bar.style.width = `${right - left}%`;
   return bar;

@@ -117,7 +117,7 @@ class MatchController:
 
 
 _CITIES_MAX = 2  # whose viewers are named in a sentence
-_CAPPED_MAX = 3  # cities that are named
+_NAMED_MAX = 3  # cities in a list
 
 
 @dataclass(frozen=True, slots=True)
@@ -144,8 +144,7 @@ def describe(moment: Moment, passed_s: float, before: MatchFigures, now: MatchFi
     if moment.crowd and (prefetched := now.prefetched - before.prefetched) > 0:  # a node may have restarted
         actions.insert(0, f"the nodes prefetched {prefetched:,} objects")
     if now.capped:
-        cities = f"{len(now.capped)} cities" if len(now.capped) > _CAPPED_MAX else _join(now.capped)
-        actions.append(f"bitrates are capped in {cities}")
+        actions.append(f"bitrates are capped in {_name_cities(now.capped)}")
     stalls = now.stalls - before.stalls
     actions.append(f"players had to wait {stalls:,} times" if stalls else "no player had to wait")
     text = _join(actions)
@@ -161,9 +160,13 @@ def _list_moves(elsewhere: Mapping[str, int]) -> list[str]:
             by_city.setdefault(city, Counter())[other] = count
     cities = sorted(by_city, key=lambda city: (-by_city[city].total(), city))
     return [
-        f"{by_city[city].total():,} of {city}'s viewers watch from {_join(sorted(by_city[city]))}"
+        f"{by_city[city].total():,} of {city}'s viewers watch from {_name_cities(sorted(by_city[city]))}"
         for city in cities[:_CITIES_MAX]
     ]
+
+
+def _name_cities(cities: Sequence[str]) -> str:
+    return f"{len(cities)} cities" if len(cities) > _NAMED_MAX else _join(cities)
 
 
 def _join(parts: Sequence[str]) -> str:

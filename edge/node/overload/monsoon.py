@@ -173,12 +173,13 @@ class MonsoonRunner:
         links = self._update_links(now)
         may_cap = has_remedies and not self._override  # an override brings the cap of its level instead
         self.overload.update_bandwidth(view, self.scheduled_growth(), now, may_cap=may_cap)
+        cap_kbps = judge.bandwidth.kbps
         signals = Signals(
             quality=self.node.answered(now),
             origin_failures=self.outages.failed_share,
             outages=self.outages.streams if has_remedies else (),
             links=links,
-            cap_kbps=judge.bandwidth.kbps,
+            cap_kbps=cap_kbps if cap_kbps and self.overload.session_bitrates.exceeds(cap_kbps) else None,
             bandwidth_load=judge.bandwidth.load,
             lag_s=max(self.lag.lag_s, self.cache.lag_s),
             override=self._override,

@@ -45,6 +45,10 @@ class SessionBitrates:
         """The target of each client that has begun a session at this node since a time."""
         return [start.target for start in self._starts.values() if start.target and start.at >= since]
 
+    def exceeds(self, kbps: int) -> bool:
+        """Whether a stream has a rendition above a bitrate, or none is known."""
+        return not self._starts or any(highest > kbps for _, _, highest in self._starts)
+
     def mean_kbps(self, counts: Callable[[str], bool] = lambda _: True) -> tuple[float, float]:
         """The mean bitrates of the lowest and of the highest renditions of the sessions whose target counts; or 0."""
         starts = [(key, start) for key, start in self._starts.items() if counts(start.target)]

@@ -220,6 +220,28 @@ async def test_responses_suggest_the_bitrate_cap(running, http):
     assert (await get(http, url))[2]["CMSD-Dynamic"] == '"pune";mb=600'
 
 
+@pytest.mark.parametrize(("highest_kbps", "is_capped"), [(395, False), (1595, True)])
+async def test_cap_above_all_renditions_is_neither_applied_nor_shown(
+    running, http, origin, highest_kbps, is_capped
+):
+    variants = (f"#EXT-X-STREAM-INF:BANDWIDTH={kbps}000\nv{kbps}.m3u8\n" for kbps in (195, highest_kbps))
+    origin.serve("/live/main.m3u8", f"#EXTM3U\n{''.join(variants)}".encode())
+    pune = await running.start("pune", node__capacity="4", admission__enabled="false", **QUICK)
+    overload = pune.serving.quality.overload
+
+    async def is_short_of_bandwidth():
+        for viewer in range(8):
+            for path in ("/live/main.m3u8", PLAYLIST, SEGMENT):
+                await get(http, f"{pune.member.public}{path}?CMCD=sid%3D%22{viewer}%22")
+        return overload.judge.bandwidth.kbps
+
+    assert await until(is_short_of_bandwidth, every_s=0.5) == 400
+    await asyncio.sleep(1)
+    status = await edge_json(pune, "status")
+    assert ("bandwidth" in [shortage["kind"] for shortage in status["shortages"]]) is is_capped
+    assert overload.caps.zone_kbps == (400 if is_capped else None)
+
+
 @pytest.mark.parametrize(
     ("fields", "message"),
     [
