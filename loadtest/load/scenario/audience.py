@@ -26,7 +26,7 @@ def cities_of(audience: Audience) -> tuple[City, ...]:
     for number, (name, share) in enumerate(shares.items()):
         angle = math.tau * number / len(shares)
         near = (lat + _CIRCLE_DEGREES * math.sin(angle), lon + _CIRCLE_DEGREES * math.cos(angle))
-        usual = _BUILT_IN.get(name, City(name, share, *near, region=name, isp=name, busy=1.0))
+        usual = _BUILT_IN.get(name, City(name, share, *near, region=name, isp=name))
         given = details.get(name, CityDetails(name))
         cities.append(
             usual._replace(
