@@ -3,7 +3,6 @@
 import asyncio
 import base64
 import contextlib
-import os
 import random
 import secrets
 import signal
@@ -63,6 +62,8 @@ class Demo:
         self.killed = False
         self._settings = settings
         self._process_settings = process_settings
+        self._keys = process_settings.directory / "gossip.keys"
+        self._places = process_settings.directory / "places"
         self._origin_ports = {"origin": ports.origin, "backup-origin": ports.backup_origin}  # by process
         self._encoder = EncoderSwitch(f"http://{HOST}:{ports.origin}")
         self._children: dict[str, SupervisedProcess] = {}
@@ -89,12 +90,14 @@ class Demo:
             for port in self._origin_ports.values():
                 find_problem = partial(cluster.origin_problem, session, f"http://{HOST}:{port}")
                 await self._wait_until_ready(find_problem, ORIGIN_WITHIN_S)
-            key = base64.b64encode(secrets.token_bytes(KEY_BYTES)).decode()
+            self._keys.touch(0o600)
+            self._keys.write_bytes(base64.b64encode(secrets.token_bytes(KEY_BYTES)) + b"\n")
+            self._places.write_text(places_table(), "ascii")
             listen = self._fault_controller.fill_relay.listen
             sites = zip(ORIGIN_SITES, self._origin_ports.values(), strict=True)
             origins = [await listen(city, port) for city, port in sites]
             commands = {
-                node.name: self._node_command(node, key, origins, await listen(node.city, node.ports.public))
+                node.name: self._node_command(node, origins, await listen(node.city, node.ports.public))
                 for node in self.nodes
             }
             nodes = [self._add(name, command) for name, command in commands.items()]
@@ -131,12 +134,8 @@ class Demo:
         self._children[name] = SupervisedProcess(name, command, self._process_settings, on_line)
         return self._children[name]
 
-    def _node_command(self, node: DemoNode, key: str, origins: list[str], peer_url: str) -> list[str]:
+    def _node_command(self, node: DemoNode, origins: list[str], peer_url: str) -> list[str]:
         city, ports = node
-        keys = self._process_settings.directory / f"{city.name}.keys"
-        _write_secret(keys, key + "\n")
-        places = self._process_settings.directory / f"{city.name}.places"
-        places.write_text(places_table(), "ascii")
         others = [other for other in self.nodes if other is not node]
         tags = f"lat={city.lat},lon={city.lon},faults={self._control_server.url}"
         if city in ORIGIN_SITES:  # the map marks the origin with this priority here
@@ -159,11 +158,11 @@ class Demo:
             "gossip-advertise": f"{HOST}:{ports.gossip}",
             "gossip-backup-bind": f"{HOST}:{ports.backup}",
             "gossip-seeds": ",".join(f"{HOST}:{other.ports.gossip}" for other in others),
-            "gossip-keys-file": str(keys),
+            "gossip-keys-file": str(self._keys),
             "public-bind": f"{HOST}:{ports.public}",
             "public-zone-advertise": node.public,  # each city has one node
             "public-peer-advertise": peer_url,
-            "routing-places-file": str(places),
+            "routing-places-file": str(self._places),
             "routing-trusted-proxies": HOST,
             "steering-enabled": "true",
             # Nodes differ only in their port, which a clone keeps. So a player reaches only those in its playlist.
@@ -270,13 +269,6 @@ def _on_next_signal(action: Callable[[], None]) -> None:
         loop = asyncio.get_running_loop()
         for number in (signal.SIGINT, signal.SIGTERM):
             loop.add_signal_handler(number, action)
-
-
-def _write_secret(path: Path, text: str) -> None:
-    """Create a file that only this user can read, from the beginning."""
-    descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-    with open(descriptor, "w", encoding="ascii") as file:  # noqa: PTH123  (a descriptor, not a path)
-        file.write(text)
 
 
 def _startup_error(problem: str, children: list[SupervisedProcess]) -> ConfigError:
