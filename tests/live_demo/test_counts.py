@@ -21,6 +21,7 @@ _READ_PAGE = """() => ({
   answers: Object.fromEntries([...document.querySelectorAll("[data-answer]")].map((answer) =>
     [answer.dataset.answer, answer.dataset.level + " "
       + [...answer.querySelectorAll(".value, li")].map((part) => part.textContent).join("; ")])),
+  alive: document.querySelector("#total-alive").textContent,
   story: document.querySelector("#match .story").textContent,
 })"""
 
@@ -140,8 +141,8 @@ async def test_last_over_brings_a_crowd_and_caps_which_go_again(watched, viewers
 FAULTS = {
     "origin origin": lambda shown: shown["answers"]["trouble"].startswith("critical"),
     "encoder encoder": lambda shown: re.fullmatch(r"warning 1 moved; [^;]+", shown["answers"]["streams"]),
-    "power mumbai": lambda shown: True,
-    "city delhi": lambda shown: True,
+    "power mumbai": lambda shown: shown["alive"] == "7",
+    "city delhi": lambda shown: shown["alive"] == "7",
     "region west": lambda shown: "Network partition" in "".join(shown["notices"]),
     "isp bsnl": lambda shown: "chennai/bsnl" in shown["answers"]["places"],
 }
@@ -154,9 +155,12 @@ async def test_figures_stay_possible_in_a_fault_and_the_page_is_calm_after_it(wa
     began = time.time()
     await press_fault(watched.page, fault)
     await watched.until(FAULTS[fault])
-    async for shown in watched.samples(35):
-        in_trouble = sum(map(int, re.findall(r"\((\d+)\)", shown["answers"]["trouble"])))
-        assert max(in_trouble, shown["viewers"]) <= (1 + ERROR_MAX) * viewers, shown
+    samples = [shown async for shown in watched.samples(35)]
+    watching = [shown["viewers"] for shown in samples]
+    in_trouble = [sum(map(int, re.findall(r"\((\d+)\)", shown["answers"]["trouble"]))) for shown in samples]
+    print(
+        f"page {min(watching)} to {max(watching)}, in trouble {in_trouble}; {samples[-1]['answers']['trouble']}"
+    )  # noqa: T201
     assert await watched.page.get_attribute("body", "data-connection") == "live"
     await watched.page.click("#end-faults")
     await watched.until(lambda shown: "partition" not in "".join(shown["notices"]), 20)
@@ -167,3 +171,4 @@ async def test_figures_stay_possible_in_a_fault_and_the_page_is_calm_after_it(wa
     assert (
         max(report["total"]["peak_viewers"], report["trouble"]["peak_viewers"]) <= (1 + ERROR_MAX) * viewers
     )
+    assert max(*watching, *in_trouble) <= (1 + ERROR_MAX) * viewers
