@@ -72,7 +72,12 @@ async def test_public_routes_need_no_token(site):
     assert await status_of(site, "GET", "/elsewhere", {}) == 404
     for (method, path), rule in RULES.items():
         if rule.role is None and path not in ("/page", "/v1/sync"):
-            assert await status_of(site, method, path, {}) == 200
+            assert await status_of(site, method, path.replace("{name}", "EdgePartition"), {}) == 200
+
+
+@pytest.mark.parametrize("name", ["NoSuchAlert", "..%2FSECURITY", "EdgePartition.md"])
+async def test_only_runbooks_are_served_as_such(site, name):
+    assert await status_of(site, "GET", f"/runbooks/{name}", {}) == 404
 
 
 async def test_write_requests_are_audited_without_secrets(site, caplog):

@@ -158,9 +158,7 @@ async def test_figures_stay_possible_in_a_fault_and_the_page_is_calm_after_it(wa
     samples = [shown async for shown in watched.samples(35)]
     watching = [shown["viewers"] for shown in samples]
     in_trouble = [sum(map(int, re.findall(r"\((\d+)\)", shown["answers"]["trouble"]))) for shown in samples]
-    print(
-        f"page {min(watching)} to {max(watching)}, in trouble {in_trouble}; {samples[-1]['answers']['trouble']}"
-    )  # noqa: T201
+    print(f"page {min(watching)} to {max(watching)}, in trouble {in_trouble}")  # noqa: T201
     assert await watched.page.get_attribute("body", "data-connection") == "live"
     await watched.page.click("#end-faults")
     await watched.until(lambda shown: "partition" not in "".join(shown["notices"]), 20)
