@@ -55,11 +55,8 @@ def choose_ports(cities: int, *, well_known: bool) -> DemoPorts:
     with contextlib.ExitStack() as sockets:  # hold all until the end, so that none is chosen twice
 
         def take(preferred: int, kind: socket.SocketKind) -> int:
-            if well_known and _try_bind(
-                sockets.enter_context(socket.socket(socket.AF_INET, kind)), preferred
-            ):
-                return preferred
-            return reserve_port()
+            sock = sockets.enter_context(socket.socket(socket.AF_INET, kind))
+            return preferred if well_known and _try_bind(sock, preferred) else reserve_port()
 
         origin = take(ORIGIN_PORT, socket.SOCK_STREAM)
         backup_origin = take(BACKUP_ORIGIN_PORT, socket.SOCK_STREAM)

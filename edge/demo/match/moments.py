@@ -9,9 +9,7 @@ from edge.model import ConfigError
 
 SPEED = 60.0  # a minute of the match takes a second
 PEAK_LOAD = 1.25  # of the cluster's capacity; so many viewers fit only at lower bitrates
-_CHANGE_S = (
-    600.0  # in which the crowd of the last over comes, and in which the audience becomes as usual again
-)
+_CHANGE_S = 600.0  # in which the last over's crowd comes, and the usual audience returns
 _LULL_S = 1800.0  # from the toss until play begins
 
 
@@ -22,9 +20,7 @@ class Moment(NamedTuple):
     title: str  # begins a sentence
     events: tuple[Event, ...]
     lasts_s: float  # of the demo; then the usual audience returns
-    crowd: str = (
-        ""  # name of the event that an operator would schedule for the crowd that comes; empty: viewers leave
-    )
+    crowd: str = ""  # name of the event that an operator would schedule; empty: viewers leave
     crowd_after_s: float = 0.0  # when it comes, seconds of the demo
 
 
