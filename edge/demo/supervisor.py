@@ -149,6 +149,7 @@ class Demo:
             "node-capacity": str(city.capacity(self._settings.viewers)),
             # The capacity stands for the bandwidth: beyond it, a node lowers bitrates and still admits viewers.
             "admission-safe-load": "2",
+            "monsoon-load-high": "1",
             "monsoon-level-max": "2",
             "monsoon-ladder-kbps": "400",
             "quality-sessions-min": "2",  # the places of simulated viewers are no secret
