@@ -1,12 +1,14 @@
 """The live page and the report agree with what the demo's own players count, when it is calm and in each fault."""
 
 import asyncio
+import math
 import re
 import time
 from dataclasses import dataclass
 
 import pytest
 
+from edge.report.records import STEP_S
 from live_demo.browser import block_stream
 from live_demo.demo import Demo, press_fault
 from needs import CHROMIUM, needs
@@ -108,7 +110,8 @@ async def test_untouched_demo_is_calm_and_counted_right(watched, viewers, second
         assert is_calm(shown), shown
         assert (await watched.counts())["watching"] == viewers
         counted.append(shown["viewers"])
-    span = f"since={began}&until={time.time()}"
+    # A report widens its span to whole steps, which would take in the time before the viewers had come.
+    span = f"since={math.ceil(began / STEP_S) * STEP_S}&until={time.time() // STEP_S * STEP_S}"
     await asyncio.sleep(12)  # until the nodes know who has left in the last seconds
     report = await watched.get(f"{watched.demo.url}/v1/report?{span}")
     total = report["total"]

@@ -118,7 +118,7 @@ async def test_events_of_a_restarted_node_begin_with_the_earlier_ones(cluster, p
     await other.crash()
     loss = '#events li[data-node="pune"][data-kind="unreachable"]'
     await page.wait_for_selector(loss)
-    await asyncio.to_thread(node.stop)
+    await node.stop()
     await cluster.start_node("mumbai", **settings)
     await page.reload()
     await page.wait_for_selector(loss)
