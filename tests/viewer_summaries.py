@@ -22,6 +22,8 @@ _MOVE = {"stream": "/live/a.m3u8", "to": "http://b"}
 MOVED = {"streams": _STREAMS | {"level": "warning", "moved": [_MOVE], "runbook": "EdgeStreamMoved"}}
 _OTHER_SIDE = {"nodes": 2, "zones": ["goa"], "viewers": 23, "missing": 20}
 CUT_OFF = {"unknown": _OTHER_SIDE | {"command": "edge members", "runbook": "EdgePartition"}}
+_SILENT = {"viewers": 60, "zones": ["goa"], "text": "stopped at once", "command": "edge doctor URL"}
+SILENT = {"level": "warning", "silent": _SILENT | {"runbook": "EdgeViewersInTrouble"}}
 
 
 def unwell(zone):

@@ -13,7 +13,6 @@ from edge.decide.viewers.health import (
     WARNING,
     WARNING_SHARE,
     ClusterHealth,
-    OtherSide,
     level_of,
 )
 from edge.model import PLACES_TOLD
@@ -70,7 +69,7 @@ def viewers_json(
         for (zone, isp), place in health.troubled_places()[:PLACES_TOLD]
     ]
     level = max((str(part["level"]) for part in (*parts.values(), *places)), key=LEVELS.index)
-    unknown = _unknown_json(health.other_side) if health.other_side.nodes else None
+    unknown = _unknown_json(health) if health.other_side.nodes else None
     silent = _silent_json(health.silent) if health.silent else None
     if (unknown or silent) and level == OK:  # these viewers may be in trouble
         level = WARNING
@@ -117,12 +116,14 @@ def _capped_json(health: ClusterHealth) -> dict[str, Any]:
     return {"viewers": viewers, "share": round(share, 4), "level": level, "caps": caps}
 
 
-def _unknown_json(side: OtherSide) -> dict[str, Any]:
+def _unknown_json(health: ClusterHealth) -> dict[str, Any]:
+    side = health.other_side
     return {
         "nodes": side.nodes.total(),
         "zones": sorted(side.nodes),
         "viewers": side.viewers,
         "missing": side.missing,
+        "share": round(side.missing / max(1, side.missing + health.total.viewers), 4),
         "command": "edge members",
         "runbook": "EdgePartition",
     }

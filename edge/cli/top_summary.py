@@ -68,6 +68,7 @@ def _on_this_side(answer: _Answer) -> _Answer:
 
 def _other_side(unknown: dict[str, Any]) -> _Answer:
     missing = f", {format_count(unknown['missing'])} not seen since" if unknown["missing"] else ""
+    missing += f" ({_percent(unknown['share'])} of all)" if unknown.get("share") else ""
     zones = ", ".join(zone or "no zone" for zone in unknown["zones"])
     text = f"had {_viewers(unknown['viewers'])}{missing}; cut off or down: {zones}"
     return _Answer("unknown", text, unknown)

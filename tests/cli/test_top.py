@@ -20,7 +20,7 @@ from edge.cli.top_data import SORTS, HitRatio, ServiceRates, build_snapshot, sor
 from edge.cli.top_screen import Outage, TerminalSize, render
 from programs import run_edge
 from speed import least_cpu_s
-from viewer_summaries import CAPPED, CUT_OFF, MOVED, WELL, by_stream, unwell
+from viewer_summaries import CAPPED, CUT_OFF, MOVED, SILENT, WELL, by_stream, unwell
 from wait import PATIENCE_S, until
 
 CLEAR = {"mode": "clear", "level": 0, "reason": "", "shortages": []}
@@ -343,3 +343,10 @@ async def test_full_screen_reacts_to_keys_and_restores_the_terminal(running):
         if process.returncode is None:
             process.kill()
         terminal.close()
+
+
+def test_silent_viewers_are_shown_apart_and_missing_ones_as_a_share():
+    cut_off = {"unknown": CUT_OFF["unknown"] | {"share": 0.25}}
+    text = " ".join(" ".join(draw(PARTITIONED | {"viewers": WELL | SILENT | cut_off}, 160, 40)).split())
+    assert "Silent unknown: on this side, 60 viewers in goa stopped at once" in text
+    assert "20 not seen since (25% of all)" in text

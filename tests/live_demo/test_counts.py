@@ -18,7 +18,7 @@ pytestmark = [pytest.mark.speed, needs(CHROMIUM)]
 ERROR_MAX = 0.03
 _READ_PAGE = """() => ({
   viewers: Number(document.querySelector("#total-streams").textContent.replace(",", "")),
-  notices: [...document.querySelectorAll("#banner, #other-side, #streams, #reroutes, #outdated")]
+  notices: [...document.querySelectorAll("#banner, #other-side, #silent, #streams, #reroutes, #outdated")]
     .filter((notice) => !notice.hidden).map((notice) => notice.innerText),
   answers: Object.fromEntries([...document.querySelectorAll("[data-answer]")].map((answer) =>
     [answer.dataset.answer, answer.dataset.level + " "

@@ -17,10 +17,15 @@ export function drawSummary({ totals, members, viewers }) {
     places: places(viewers.places, viewers.trouble.reasons),
     capped: capped(viewers.capped),
   };
-  const { unknown } = viewers;
+  const { unknown, silent } = viewers;
   byId("other-side").hidden = !unknown;
-  if (unknown) drawOtherSide(byId("other-side"), unknown);
+  if (unknown) drawUnknown(byId("other-side"), unknown, otherSide(unknown));
   const problems = unknown ? ["Viewers beyond the partition: unknown"] : [];
+  byId("silent").hidden = !silent;
+  if (silent) {
+    drawUnknown(byId("silent"), silent, `They ${silent.text}.`);
+    problems.push("Silent viewers: unknown");
+  }
   for (const root of document.querySelectorAll("#summary [data-answer]")) {
     const known = answers[root.dataset.answer];
     const answer = unknown ? onThisSide(known) : known;
@@ -40,12 +45,15 @@ function onThisSide(answer) {
   return { ...answer, lines: [`on this side: ${answer.lines[0]}`, ...answer.lines.slice(1)] };
 }
 
-function drawOtherSide({ children: [title, text, next] }, { nodes, zones, viewers, missing, ...cause }) {
-  const where = listNames(zones.map((zone) => zone || "no zone"), ZONES_MAX);
+function otherSide({ nodes, missing, share }) {
   const state = `${nodes === 1 ? "Their node is" : `Their ${nodes} nodes are`} cut off or down.`;
-  const unseen = missing ? ` Not seen on this side since: ${count(missing)}.` : "";
-  setText(title, `Unknown: ${countViewers(viewers)} in ${where}.`);
-  setText(text, ` ${state}${unseen} `);
+  return state + (missing ? ` Not seen on this side since: ${count(missing)}${share ? `, ${percent(share)} of all` : ""}.` : "");
+}
+
+/** Viewers of whom no node can tell how they are. */
+function drawUnknown({ children: [title, text, next] }, { zones, viewers, ...cause }, why) {
+  setText(title, `Unknown: ${countViewers(viewers)} in ${listNames(zones.map((zone) => zone || "no zone"), ZONES_MAX)}.`);
+  setText(text, ` ${why} `);
   drawNextStep(next, cause);
 }
 

@@ -194,8 +194,12 @@ def _distinct(counts: Mapping[str, Count], share: float) -> dict[str, Part]:
         own_share = _mean(shares[node], usual_share)
         for label, rest in count.rest.items():
             players_at[node].append((label, counted_share * own_share * rest.clients + rest.further_players))
-        troubled_share = _mean([item for item in shares[node] if item.client.is_troubled], own_share)
-        parts[node] = Part(_sum(players_at[node]), {}, own_share, troubled_share)
+        troubled = [
+            item._replace(share=item.share * item.is_counted)
+            for item in shares[node]
+            if item.client.is_troubled
+        ]
+        parts[node] = Part(_sum(players_at[node]), {}, own_share, _mean(troubled, own_share))
     return parts
 
 

@@ -78,13 +78,15 @@ class ClusterHealth:
     def troubled_places(self) -> list[tuple[ZoneIsp, Tally]]:
         """Where the trouble is; the place with most viewers in trouble comes first.
 
-        A place needs `TROUBLED_MIN` viewers in trouble. If the whole cluster is at `CRITICAL_SHARE`, one is enough.
+        A place needs `TROUBLED_MIN` viewers in trouble. Two are enough if they are most of its viewers, and one if the
+        whole cluster is at `CRITICAL_SHARE`.
         """
         fewest = 1 if self.total.share >= CRITICAL_SHARE else TROUBLED_MIN
         found = [
             (place, tally)
             for place, tally in self.places.items()
-            if tally.troubled >= fewest and tally.share >= WARNING_SHARE
+            if (tally.troubled >= fewest and tally.share >= WARNING_SHARE)
+            or (tally.troubled > 1 and tally.share > 0.5)
         ]
         return sorted(found, key=lambda item: (-item[1].troubled, item[0]))
 

@@ -29,7 +29,7 @@ from edge.state.viewers.active import VIEWER_TTL_S, Viewers
 from edge.state.viewers.counts import HASHES, SAMPLE_SIZE, Sampling, Selection, ViewerCounts, limit_for
 from edge.state.viewers.place_sums import PlaceSums, PlayerReport, sum_places
 from edge.state.viewers.refused import Refusal, RefusedViewers
-from edge.state.viewers.session_health import BUFFER_SEGMENTS, TROUBLE, Goodput, Segment, SessionHealth, State
+from edge.state.viewers.session_health import BUFFER_SEGMENTS, Goodput, Segment, SessionHealth, State
 from edge.state.viewers.slowdown import SessionSpeed, Slowdown, slowdowns, sum_slowdowns
 
 SURVEY_EVERY_S = 1.0
@@ -89,7 +89,7 @@ class HealthMeter:
         self._refused = RefusedViewers()
         self._sessions: dict[str, _Session] = {}  # by viewer
         self._below = HASHES  # sessions with a lower hash are followed
-        self._troubled = set[int]()  # the hashes of those that were in trouble at the last survey
+        self._states = dict[int, State]()  # by hash, as of the last survey
         self._reports_read = 0
         self._numbers = BoundedDict[str, _Numbers](_TRACKS_MAX)  # track → its newest segment number
 
@@ -140,7 +140,7 @@ class HealthMeter:
     def count(self, selection: Selection, sampling: Sampling, now: float) -> ViewerCounts:
         """Count the watching and the refused viewers, for a comparison with other nodes."""
         self.viewers.use(sampling)
-        watching = self.viewers.by_stream(selection, now, self._troubled)
+        watching = self.viewers.by_stream(selection, now, self._states)
         return ViewerCounts(watching, self._refused.count(selection, now))
 
     def survey(self, is_stuck: Callable[[str], bool], now: float) -> Survey:
@@ -158,7 +158,7 @@ class HealthMeter:
         }
         scale = total / sum(active.values()) if active else 0.0
         states = {session: self._state(session.health, is_stuck, now) for session in active}
-        self._troubled = {session.hashed for session, state in states.items() if state in TROUBLE}
+        self._states = {session.hashed: state for session, state in states.items()}
         places = sum_places(
             (
                 session.place,

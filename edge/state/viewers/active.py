@@ -14,7 +14,7 @@ A copy is one complete download of a live segment. Several copies of a segment u
 
 import math
 from collections import Counter, OrderedDict
-from collections.abc import Container
+from collections.abc import Mapping
 from operator import attrgetter
 
 from msgspec import Struct
@@ -32,6 +32,7 @@ from edge.state.viewers.counts import (
     limit_for,
 )
 from edge.state.viewers.players import UNKNOWN_OBJECT, SegmentCopies, StreamObject, Track
+from edge.state.viewers.session_health import TROUBLE, State
 from edge.state.viewers.unproven import UNPROVEN_MAX, Crowds, IdleSessions
 from edge.state.viewers.usage import OTHER
 
@@ -62,7 +63,7 @@ class _Viewer(Struct, gc=False):
     by_stream: dict[str, int] | None = None  # its players, if there are several
     players: int = 0
 
-    def as_client(self, hashed: int, weight: float, now: float, *, is_troubled: bool) -> Client:
+    def as_client(self, hashed: int, weight: float, now: float, *, state: State) -> Client:
         """The entry for a list.
 
         That a viewer has left shows only when two segments are missed, 3.5 s later with segments of 2 s. A new viewer
@@ -71,6 +72,8 @@ class _Viewer(Struct, gc=False):
         idle_s = max(0.0, now - self.requested_at)
         left_after_s = min(VIEWER_TTL_S, max(_LEFT_AFTER_MIN_S, 2 * self.every_s + 0.5))
         waits_s = left_after_s - self.every_s / 2 if self.every_s <= _SHORT_SEGMENT_S else _UNKNOWN_WAITS_S
+        if state in (State.STUCK, State.FAILED):  # such viewers count until they are forgotten
+            waits_s = VIEWER_TTL_S - 1
         return Client(
             hashed,
             self.by_stream or {self.stream: 1},
@@ -79,7 +82,7 @@ class _Viewer(Struct, gc=False):
             has_left=idle_s >= left_after_s,
             copies=self.copies.by_track(self.requested_at) if self.copies else [],
             is_new=now < self.began_at + waits_s,
-            is_troubled=is_troubled,
+            is_troubled=state in TROUBLE,
         )
 
 
@@ -191,8 +194,8 @@ class Viewers:
         """The hash by which a viewer is sampled; above every limit if the viewer is not known."""
         return hash_of(viewer.checksum, self._secret) if (viewer := self._viewers.get(name)) else HASHES
 
-    def by_stream(self, selection: Selection, now: float, troubled: Container[int] = ()) -> Count:
-        """The active viewers, without regard to `share`. `troubled` has the hashes of those who are in trouble.
+    def by_stream(self, selection: Selection, now: float, states: Mapping[int, State] = {}) -> Count:
+        """The active viewers, without regard to `share`. `states` has those of the sample, by hash.
 
         There may be a million. So all are first counted by stream in one quick pass, and only the unusual ones are
         then taken out and handled one by one: those that are listed, have several players, or count less.
@@ -217,7 +220,9 @@ class Viewers:
             ordinary[viewer.stream] -= 1
             weight = weights.get(viewer.address, 1.0)
             if (hashed := hash_of(viewer.checksum, selection.secret)) < count.below:
-                count.listed.append(viewer.as_client(hashed, weight, now, is_troubled=hashed in troubled))
+                count.listed.append(
+                    viewer.as_client(hashed, weight, now, state=states.get(hashed, State.WELL))
+                )
             elif viewer.by_stream:
                 count.add_unlisted(viewer.by_stream, weight)
             else:

@@ -6,7 +6,7 @@ import pytest
 
 from decide.views import node, view
 from edge.decide.viewers.census import Census
-from edge.decide.viewers.health import by_place, cluster_health
+from edge.decide.viewers.health import ClusterHealth, by_place, cluster_health
 from edge.decide.viewers.quality import FRESH_S
 from edge.decide.viewers.vanished import VANISHED_FOR_S, VanishedViewers
 from edge.model import PLACES_TOLD, PlaceHealth, Status, ViewerHealth
@@ -144,3 +144,11 @@ def test_viewers_of_a_node_that_was_lost_before_a_partition_stay_in_trouble():
     sums = cluster_health(view(*nodes), {"far": 60, "lost": 90}, 100, 0, cut_off={"far"})
     side = sums.other_side
     assert (sums.total.troubled, side.nodes, side.viewers, side.missing) == (90, {"goa": 1}, 70, 60)
+
+
+@pytest.mark.parametrize(("viewers", "late", "is_named"), [(3, 3, True), (1, 1, False), (10, 3, False)])
+def test_a_small_place_is_named_if_most_of_its_viewers_are_in_trouble(viewers, late, is_named):
+    sums = ClusterHealth()
+    sums.add(("pune", "jio"), 100, {})
+    sums.add(("chennai", "bsnl"), viewers, {"late": late})
+    assert [place for place, _ in sums.troubled_places()] == [("chennai", "bsnl")] * is_named
