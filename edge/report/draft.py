@@ -104,7 +104,7 @@ class Draft:
     def finish(self, cluster: str, event: str) -> Report:
         """The report, from the answers that have arrived."""
         figures = self.figures
-        figures.count_stranded()
+        figures.count_stranded(self._now_s)
         timeline = self._timeline()
         missing = list(self._presence.missing(self._span.start_s, self._end_s, self._reasons()))
         return Report(

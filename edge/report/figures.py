@@ -104,12 +104,13 @@ class SpanFigures:
             for node, packed in sums[STRANDED].items():  # all other nodes count the same viewers
                 merge_series(self._stranded, (node, block), unpack(packed), max)
 
-    def count_stranded(self) -> None:
+    def count_stranded(self, now_s: float) -> None:
         """After the last curves: add the viewers of lost nodes to those in trouble."""
         reasons = self._totals[TROUBLE]
         for (node, block), series in paced(self._stranded.items()):
             for step, start_s in enumerate(range(block * BLOCK_S, (block + 1) * BLOCK_S, STEP_S)):
-                if series[step] and self.has_recorded(node, start_s, start_s + STEP_S):
+                end_s = min(start_s + STEP_S, now_s - _COUNTED_AFTER_S)
+                if series[step] and self.has_recorded(node, min(start_s, end_s), end_s):
                     series[step] = 0
             merge_series(self._series[TOTAL, TROUBLE], block, series)
             reasons[UNREACHABLE] = reasons.get(UNREACHABLE, 0.0) + sum(series[self.span.part_of(block)])

@@ -169,7 +169,8 @@ async def test_figures_stay_possible_in_a_fault_and_the_page_is_calm_after_it(wa
     assert "route refused" not in (await watched.counts())["failures"]
     report = await watched.get(f"{watched.demo.url}/v1/report?since={began}")
     assert report["trouble"]["share"] <= 1
-    assert (
-        max(report["total"]["peak_viewers"], report["trouble"]["peak_viewers"]) <= (1 + ERROR_MAX) * viewers
-    )
+    assert report["trouble"]["peak_viewers"] <= (1 + ERROR_MAX) * viewers
+    # A node that is cut off counts its failing viewers for 9 s after they have moved to the other side.
+    twice = sum(zone["peak_viewers"] for zone in report["zones"] if fault == f"city {zone['name']}")
+    assert report["total"]["peak_viewers"] <= (1 + ERROR_MAX) * viewers + twice
     assert max(*watching, *in_trouble) <= (1 + ERROR_MAX) * viewers

@@ -38,11 +38,7 @@ class _Moment(NamedTuple):
     loads: dict[str, int]  # the viewers of each node
     census: Census
     total: int  # of the census
-
-    def viewers_of(self, node: str) -> float:
-        """Its load, without the usual share of those who have left or moved."""
-        loads = sum(self.loads.get(name, 0) for name in self.census.present)
-        return self.loads.get(node, 0) * min(1.0, self.total / loads if loads else 1.0)
+    scale: float  # from loads to viewers, since a load has those who have just left or moved
 
 
 @dataclass(slots=True)
@@ -88,7 +84,11 @@ class VanishedViewers:
         while self._history and self._history[0].at < now - _HISTORY_S:
             self._history.popleft()
         loads = {node.name: node.viewers for node in view.nodes}
-        self._history.append(_Moment(now, loads, census, census.watching))
+        total = census.watching
+        all_loads = sum(loads.get(name, 0) for name in census.present)
+        self._history.append(
+            _Moment(now, loads, census, total, total / all_loads if all_loads > total else 1.0)
+        )
         self._find_lost_nodes(view, now)
         self._find_own_loss(me, refused, now, is_failing=is_failing)
         # Another node that answers again reports its missing viewers itself.
@@ -104,7 +104,7 @@ class VanishedViewers:
             for name, loss in self._losses.items()
             if name == me or (now >= loss.since + _SILENT_S and name not in census.present)
         }
-        missing = _missing(due, self._history[-1]) if due else {}
+        missing = _missing(due, self._history[-1], me) if due else {}
         for name, loss in self._losses.items():
             if name not in due or name in missing or (name == me and is_failing):
                 loss.missing_at = now
@@ -141,22 +141,30 @@ class VanishedViewers:
         self._losses[name] = _Loss(before, max(0.0, min(rates)), now, now)
 
 
-def _missing(losses: dict[str, _Loss], now: _Moment) -> dict[str, int]:
+def _missing(losses: dict[str, _Loss], now: _Moment, me: str) -> dict[str, int]:
     """The missing viewers by node, without the nodes whose viewers are back."""
     present = {hashed for hashes in now.census.present.values() for hashed in hashes}
+    had = dict[str, float]()
     unseen = dict[str, float]()
     expected = 0.0  # viewers of the cluster
     for name, loss in losses.items():
         before = loss.before
         listed = [hashed for hashed in before.census.present.get(name, ()) if hashed < now.census.below]
         share = sum(hashed not in present for hashed in listed) / len(listed) if listed else 1.0
-        unseen[name] = share * before.viewers_of(name)
+        had[name] = before.loads.get(name, 0) * before.scale
+        unseen[name] = share * had[name]
         # A growing audience must not hide a loss. But a few unseen sessions may as well have ended by themselves.
         if share <= _MOST:
             loss.growth_per_s = 0.0
         expected = max(expected, before.total + loss.growth_per_s * (now.at - before.at))
-    factor = min(1.0, max(0.0, expected - now.total) / (sum(unseen.values()) or 1))
+    lacking = max(0.0, expected - now.total)
+    if (
+        me in losses
+    ):  # each live node that has lost viewers reports its own part of those that the cluster lacks
+        declines = {
+            name: max(0, load - now.loads.get(name, 0)) for name, load in losses[me].before.loads.items()
+        }
+        unseen[me] = min(unseen[me], lacking * declines.get(me, 0) / max(1, sum(declines.values())))
+    factor = min(1.0, lacking / (sum(unseen.values()) or 1))
     missing = {name: round(factor * viewers) for name, viewers in unseen.items()}
-    return {
-        name: count for name, count in missing.items() if count > _BACK * losses[name].before.viewers_of(name)
-    }
+    return {name: count for name, count in missing.items() if count > _BACK * had[name]}

@@ -86,7 +86,8 @@ class HealthMonitor:
         self.quality = quality_of(places, self.viewers_min, self.meter.viewers.share)
         own_zone, *others = by_place(places, self._member.zone, self.viewers_min)
         if missing := self._find_missing(survey, now, is_leaving=is_leaving):
-            if self._vanished.have_given_up:
+            # In a partition, they may as well play on the other side.
+            if self._vanished.have_given_up and not self.gossip.view().partition:
                 own_zone = replace(own_zone, viewers=own_zone.viewers + missing, vanished=missing)
             else:
                 own_zone = replace(own_zone, silent=missing)

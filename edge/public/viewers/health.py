@@ -158,7 +158,11 @@ class HealthMeter:
         }
         scale = total / sum(active.values()) if active else 0.0
         states = {session: self._state(session.health, is_stuck, now) for session in active}
-        self._states = {session.hashed: state for session, state in states.items()}
+        # The viewers of a stuck stream may wait for an answer long before their buffers are empty.
+        self._states = {
+            session.hashed: State.STUCK if is_stuck(session.health.playlist) else state
+            for session, state in states.items()
+        }
         places = sum_places(
             (
                 session.place,

@@ -152,3 +152,9 @@ def test_a_small_place_is_named_if_most_of_its_viewers_are_in_trouble(viewers, l
     sums.add(("pune", "jio"), 100, {})
     sums.add(("chennai", "bsnl"), viewers, {"late": late})
     assert [place for place, _ in sums.troubled_places()] == [("chennai", "bsnl")] * is_named
+
+
+def test_a_node_reports_only_its_own_part_of_those_who_have_given_up():
+    """All nodes have lost 15, and 15 further sessions of this one have been replaced."""
+    replaced = [*range(70), *range(500, 515)]
+    assert vanished((5, replaced, 85, 85), is_failing=True)[-1] == {"a": 15}
