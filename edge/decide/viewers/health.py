@@ -148,6 +148,11 @@ def cluster_health(
         for stream in health.stuck_streams:
             sums.stuck_streams.setdefault(stream, set()).add(node.member.zone)
     sums.total.viewers += max(0, watching - sums.watching)
+    # Each node rounds its own figures, which must not put more viewers in trouble than there are.
+    seen = Counter({state.value: sums.total.reasons[state.value] for state in TROUBLE})
+    if 0 < (excess := seen.total() - watching) < len(view.alive):
+        sums.total.reasons -= Counter({max(seen, key=seen.__getitem__): excess})
+        sums.total.viewers -= excess
     return sums
 
 

@@ -158,3 +158,10 @@ def test_a_node_reports_only_its_own_part_of_those_who_have_given_up():
     """All nodes have lost 15, and 15 further sessions of this one have been replaced."""
     replaced = [*range(70), *range(500, 515)]
     assert vanished((5, replaced, 85, 85), is_failing=True)[-1] == {"a": 15}
+
+
+def test_rounding_puts_no_more_viewers_in_trouble_than_there_are():
+    report = Report(1, (), 0, health=ViewerHealth((PlaceHealth("pune", "", 8, stuck=8),)))  # of 7.5
+    nodes = [replace(node(str(number), 9), quality=report) for number in range(8)]
+    total = cluster_health(view(*nodes), {}, 60, 0).total
+    assert (total.troubled, total.share) == (60, 1)
