@@ -6,14 +6,16 @@ import pytest
 
 from edge.decide.viewers.census import EVERY_S
 from edge.node import member_queries
+from edge.report import copies
 from wait import until
 
 QUESTIONS = 5
 
 
 @pytest.fixture
-async def pair(running):
+async def pair(running, monkeypatch):
     """A function with which Pune asks Delhi, and the connections at Delhi's public port."""
+    monkeypatch.setattr(copies, "EVERY_S", 3600)  # offers of records would open connections too
     pune, delhi = await running.start_nodes("pune", "delhi")
     await asyncio.sleep(30)  # new nodes have questions of their own
 

@@ -128,7 +128,7 @@ class World:
             if self.has_playlists:
                 player.speed.on_playlist(now - self._round_trip_s(player))
                 player.speed.on_media(now)
-            player.speed.on_segment(segment, round(125 * player.size_kbit), now, is_variant=True)
+            player.speed.on_segment(segment._replace(is_variant=True), round(125 * player.size_kbit), now)
             self._sent_kbit += player.size_kbit
 
     def _round_trip_s(self, player):
