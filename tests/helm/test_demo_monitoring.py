@@ -102,7 +102,7 @@ def test_grafana_has_the_data_source_and_all_dashboards():
     (provider,) = provisioned(made, "dashboards")["providers"]
     folder, texts = PurePosixPath(provider["options"]["path"]), files(made, "grafana")
     boards = {path.name: json.loads(text) for path, text in texts.items() if path.parent == folder}
-    assert boards == {board.path.name: board.json() for board in BOARDS}
+    assert boards == {board.path.name: board.with_links() for board in BOARDS}
     assert len(json.dumps(made.one("ConfigMap", "dashboards"))) < 256 * 1024  # for `kubectl apply`
     env = {one["name"]: one["value"] for one in container(made, "grafana")["env"]}
     home = PurePosixPath(env["GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH"])
