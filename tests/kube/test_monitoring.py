@@ -105,7 +105,7 @@ def test_prometheus_finds_all_nodes_and_the_dashboards_have_data(monitored, view
     release = monitored.release
     maps = get("configmap", "-n", release.namespace, "-l", "grafana_dashboard=1")
     shipped = {name: json.loads(text) for one in maps for name, text in one["data"].items()}
-    assert shipped == {board.path.name: board.json() for board in BOARDS}
+    assert shipped == {board.path.name: board.with_links() for board in BOARDS}
     boards = [one for name, one in shipped.items() if name != "other-cdns.json"]
     viewers(20)
     with forwarded(release, "prometheus", 9090) as url:
