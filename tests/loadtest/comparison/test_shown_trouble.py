@@ -101,10 +101,18 @@ def test_the_share_in_trouble_is_that_of_the_players(tmp_path, name):
     # A player that waits for its first picture has not stalled. In a lost zone it counts, because it never gets one.
     is_zone_lost = trouble.killed == TROUBLED.servers
     stalled_share = players.stalled_share if is_zone_lost else players.interrupted_share
-    lost_at_s = PARAMETERS.trouble_at_s if is_zone_lost else math.inf
-    waiting = [count * (second > lost_at_s) for second, count in enumerate(series["starting"])]
-    rows = zip(series["stalled"], series["viewers"], waiting, strict=True)
-    true = shares([(stalled + waits, viewers + waits) for stalled, viewers, waits in rows])
+    rows = list(zip(series["stalled"], series["viewers"], series["starting"], strict=True))
+    stalls = shares([(stalled, viewers) for stalled, viewers, _ in rows])
+    with_starts = shares(
+        [
+            (stalled + starting, viewers + starting)
+            if second > PARAMETERS.trouble_at_s
+            else (stalled, viewers)
+            for second, (stalled, viewers, starting) in enumerate(rows)
+        ]
+    )
+    true = with_starts if is_zone_lost else stalls
+    most = with_starts if trouble.origin_link else true  # nodes see the starts that wait for their origin
     shown = shares(list(map(shown_viewers, live)))
     reported = report["trouble"]["share"]
     print(
@@ -113,11 +121,10 @@ def test_the_share_in_trouble_is_that_of_the_players(tmp_path, name):
     for label, curve in (("players", true), ("live", shown)):
         print(f"{label:>8}:", *(f"{100 * share:3.0f}" for share in curve[::5]))
 
-    # Nodes also count some slow starts. At a peak, those who do not start were refused, which is a figure of its own.
-    assert is_near(reported, stalled_share, stalled_share if trouble.is_peak else players.stalled_share)
+    assert is_near(reported, stalled_share, players.stalled_share if trouble.origin_link else stalled_share)
     for second, share in enumerate(shown):
-        lately = true[max(0, second - FOLLOWS_S) : second + WINDOW_S // 2]
-        assert is_near(share, min(lately), max(lately)), f"second {second}"
+        lately = slice(max(0, second - FOLLOWS_S), second + WINDOW_S // 2)
+        assert is_near(share, min(true[lately]), max(most[lately])), f"second {second}"
 
 
 def test_viewers_who_all_leave_at_once_are_not_in_trouble(tmp_path):

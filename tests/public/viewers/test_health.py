@@ -239,6 +239,15 @@ def test_the_sample_sees_a_provider_with_2_percent_of_the_viewers(tmp_path, audi
     assert mean(estimates) == pytest.approx(audience / 50, rel=0.3)
 
 
+@pytest.mark.parametrize(("cmcd", "state"), [("bl%3D500", State.LATE), ("", State.WELL)])
+def test_a_small_reported_buffer_runs_out_sooner(cmcd, state):
+    process = Process()
+    process.request("/live/v/1.ts", 0)
+    process.request("/live/v/2.ts", 2, cmcd=cmcd)
+    process.request("/live/v/3.ts", 7)
+    assert process.states(8) == {state: 1}
+
+
 def test_failures_and_stuck_streams_count_once_the_buffer_is_empty():
     process = Process()
     process.request("/live/v/1.ts", 0)
