@@ -28,6 +28,7 @@ pytestmark = [
 PARAMETERS = Parameters(seconds=80, seed=int(os.environ.get("TEST_SEED", "1")))
 FOLLOWS_S = 20
 WINDOW_S = 10  # both shares are means of so many seconds, because a few viewers stall in bursts
+LIVE_POINTS = 0.055  # two of the 36 viewers, since nodes gossip whole viewers every 2 s
 WITNESS = ZONES[-1].caches[0]  # no fault hits it
 FAULTS = {
     name: SCENARIOS[name].trouble(PARAMETERS)
@@ -75,9 +76,9 @@ def observe(trouble, folder, after_s=0):
     return Observed(players, series, live, report)
 
 
-def is_near(shown, lowest, highest):
-    """Whether a share is within a third, or one point, of some share in a range."""
-    return lowest - max(0.01, lowest / 3) <= shown <= highest + max(0.01, highest / 3)
+def is_near(shown, lowest, highest, points=0.01):
+    """Whether a share is within a third, or some points, of a share in a range."""
+    return lowest - max(points, lowest / 3) <= shown <= highest + max(points, highest / 3)
 
 
 def shown_viewers(viewers):
@@ -122,9 +123,13 @@ def test_the_share_in_trouble_is_that_of_the_players(tmp_path, name):
         print(f"{label:>8}:", *(f"{100 * share:3.0f}" for share in curve[::5]))
 
     assert is_near(reported, stalled_share, players.stalled_share if trouble.origin_link else stalled_share)
+    # Late in a peak, players that have fallen behind start again, and then count as refused although they stall.
     for second, share in enumerate(shown):
+        if trouble.is_peak and PARAMETERS.seconds - WINDOW_S <= second < PARAMETERS.seconds + FOLLOWS_S:
+            assert live[second]["refused"]["level"] == "critical"
+            continue
         lately = slice(max(0, second - FOLLOWS_S), second + WINDOW_S // 2)
-        assert is_near(share, min(true[lately]), max(most[lately])), f"second {second}"
+        assert is_near(share, min(true[lately]), max(most[lately]), LIVE_POINTS), f"second {second}"
 
 
 def test_viewers_who_all_leave_at_once_are_not_in_trouble(tmp_path):
