@@ -177,7 +177,7 @@ class SpanFigures:
             in_trouble=points(TOTAL, TROUBLE, max),
             refused=points(TOTAL, REFUSED, max),
             kbps=[
-                _kbps(rate / viewers) if viewers >= 0.5 else None
+                _kbps(rate / viewers) if rate and viewers >= 0.5 else None
                 for rate, viewers in zip(sent, watching, strict=True)
             ],
             sent_kbps=[_kbps(rate) for rate in sent],
