@@ -44,7 +44,6 @@ _STREAM_IDS_MAX = 200
 _STREAMS_ADDED_MAX = 5000
 _ZONE_PEAKS_MAX = 64
 _COUNTED_AFTER_S = 2.0  # by then, nodes have counted a step
-_VIEWERS_LATE_S = 4.5  # the age of a census, with short segments
 _ZONE = "zone"  # a group of viewers
 
 
@@ -167,10 +166,9 @@ class SpanFigures:
             return [round(max(0.0, reduce(part)) / STEP_S, 2) for part in parts]
 
         sent = points(TOTAL, SENT, fmean)
-        # Bytes count at once, and viewers later. So a part of those who got them is in the next point.
+        # Bytes count at once, and viewers some seconds later. So there is no bitrate where the audience doubles.
         counted = points(TOTAL, VIEWERS, fmean)
-        late_share = _VIEWERS_LATE_S / (width * STEP_S)
-        watching = [one + late_share * (later - one) for one, later in pairwise([*counted, *counted[-1:]])]
+        watching = [one if later <= 2 * one else 0 for one, later in pairwise([*counted, *counted[-1:]])]
         return Curve(
             step_s=width * STEP_S,
             viewers=points(TOTAL, VIEWERS, max),
