@@ -15,7 +15,6 @@ from needs import CHROMIUM, needs
 
 pytestmark = [pytest.mark.speed, needs(CHROMIUM)]
 
-ERROR_MAX = 0.03
 _READ_PAGE = """() => ({
   viewers: Number(document.querySelector("#total-streams").textContent.replace(",", "")),
   notices: [...document.querySelectorAll("#banner, #other-side, #silent, #streams, #reroutes, #outdated")]
@@ -26,6 +25,11 @@ _READ_PAGE = """() => ({
   alive: document.querySelector("#total-alive").textContent,
   story: document.querySelector("#match .story").textContent,
 })"""
+
+
+def error_max(viewers):
+    """3%, rounded up to whole viewers: 2 of 60. Requests every 2 s do not tell exactly when a viewer has left."""
+    return math.ceil(0.03 * viewers)
 
 
 @dataclass
@@ -55,7 +59,7 @@ class Watched:
         await self.until(lambda shown: self.is_close(shown["viewers"]))
 
     def is_close(self, viewers):
-        return abs(viewers - self.viewers) <= ERROR_MAX * self.viewers
+        return abs(viewers - self.viewers) <= error_max(self.viewers)
 
     async def read(self):
         """What the page shows. No figure may be impossible, and nobody refused."""
@@ -169,8 +173,8 @@ async def test_figures_stay_possible_in_a_fault_and_the_page_is_calm_after_it(wa
     assert "route refused" not in (await watched.counts())["failures"]
     report = await watched.get(f"{watched.demo.url}/v1/report?since={began}")
     assert report["trouble"]["share"] <= 1
-    assert report["trouble"]["peak_viewers"] <= (1 + ERROR_MAX) * viewers
+    assert report["trouble"]["peak_viewers"] <= viewers + error_max(viewers)
     # A node that is cut off counts its failing viewers for 9 s after they have moved to the other side.
     twice = sum(zone["peak_viewers"] for zone in report["zones"] if fault == f"city {zone['name']}")
-    assert report["total"]["peak_viewers"] <= (1 + ERROR_MAX) * viewers + twice
-    assert max(*watching, *in_trouble) <= (1 + ERROR_MAX) * viewers
+    assert report["total"]["peak_viewers"] <= viewers + error_max(viewers) + twice
+    assert max(*watching, *in_trouble) <= viewers + error_max(viewers)
