@@ -8,6 +8,4 @@ _CHART = _PACKAGE / "chart" if (_PACKAGE / "chart").is_dir() else _PACKAGE.paren
 ALERTS = _CHART / "files/alerts.yaml"
 DASHBOARDS = _CHART / "dashboards"
 NGINX_SCRIPT = _CHART / "files/nginx.sh"
-RUNBOOKS = (
-    _CHART / "runbooks" if _CHART.name == "chart" else _PACKAGE.parent / "docs/runbooks"
-)  # of the alerts
+RUNBOOKS = _CHART / "runbooks" if _CHART.name == "chart" else _PACKAGE.parent / "docs/runbooks"

@@ -118,9 +118,8 @@ def build_snapshot(view: dict[str, Any], monsoon: dict[str, Any], hit_ratio: flo
 
 def _row(member: dict[str, Any], *, asked: bool, cut: bool) -> NodeRow:
     report = member["load"] or _NO_LOAD
-    is_gone = (
-        member["status"] in ("unreachable", "left") and not cut
-    )  # beyond a partition, it may still serve
+    # Beyond a partition, it may still serve.
+    is_gone = member["status"] in ("unreachable", "left") and not cut
     load = _NO_LOAD if is_gone else report
     link = member["link"]
     return NodeRow(

@@ -19,9 +19,8 @@ from edge.model import Status
 from edge.state.view import ClusterView
 
 VANISHED_FOR_S = 120.0  # by then they have given up
-FAILING_SHARE = (
-    0.5  # of a node's viewers; if so many get errors or a stuck stream, those who leave have given up
-)
+# If this share of a node's viewers get errors or a stuck stream, those who leave have given up.
+FAILING_SHARE = 0.5
 _SILENT_S = 5.0  # for which the viewers of a node that does not answer have a buffer, and time to move
 _DROP_S = 8.0  # "at once": in this time,
 _DROP_TO = 0.2  # to this share,
@@ -30,7 +29,7 @@ _HISTORY_S = 30.0
 _STEADY = 0.7  # before a drop, the node had this share of the most that it has had in `_HISTORY_S`
 _BACK = 0.1  # if no more than this share of a node's viewers are missing, they have all come back,
 _BACK_S = 5.0  # provided that it stays so for this long
-_MOST = 0.5
+_MOST = 0.5  # of a node's sessions; only while more are unseen is growth taken to go on
 
 
 class _Moment(NamedTuple):
@@ -56,9 +55,8 @@ class VanishedViewers:
         self._history = deque[_Moment]()  # of the last `_HISTORY_S`
         self._silent: list[str] = []  # the nodes that do not answer
         self._losses: dict[str, _Loss] = {}  # by node
-        self.have_given_up = (
-            False  # whether this node's missing viewers had no picture; else they may have left
-        )
+        # Whether this node's missing viewers had no picture. Otherwise they may have left.
+        self.have_given_up = False
 
     def update(
         self,
@@ -158,9 +156,8 @@ def _missing(losses: dict[str, _Loss], now: _Moment, me: str) -> dict[str, int]:
             loss.growth_per_s = 0.0
         expected = max(expected, before.total + loss.growth_per_s * (now.at - before.at))
     lacking = max(0.0, expected - now.total)
-    if (
-        me in losses
-    ):  # each live node that has lost viewers reports its own part of those that the cluster lacks
+    # Each live node that has lost viewers reports only its own part of those that the cluster lacks.
+    if me in losses:
         declines = {
             name: max(0, load - now.loads.get(name, 0)) for name, load in losses[me].before.loads.items()
         }

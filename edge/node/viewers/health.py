@@ -61,9 +61,8 @@ class HealthMonitor:
         self._vanished = VanishedViewers()
         self._ended_at = -math.inf  # when the streams of `_ENDED_SHARE` of the viewers had last ended
         self._member = self.gossip.member
-        self.own = ViewerHealth(
-            by_place({}, self._member.zone, self.viewers_min)
-        )  # this node's latest report
+        # This node's latest report
+        self.own = ViewerHealth(by_place({}, self._member.zone, self.viewers_min))
         self.unreachable: dict[str, int] = {}  # viewers who have vanished with other nodes, by node
         self.streams: dict[str, bool] = {}  # live stream → whether it advances
         self.survey = Survey()  # the latest, of all processes

@@ -25,9 +25,7 @@ _START_SEGMENTS = 1.5  # the first one may take so long, since it may be paced o
 _SKIPPED_MAX = 32  # segments that a session may have got from other nodes; after more, its track begins anew
 _PAUSE_S = 30.0  # a segment that is later than this ends a pause, not a stall
 _STALL_MAX_S = 120.0  # a player that still only reloads its playlist is a forgotten tab
-_REMEMBERED_S = (
-    10.0  # a failure counts for this long, and a session has recovered for this long after a stall
-)
+_REMEMBERED_S = 10.0  # a failure counts for this long, and so does a recovery from a stall
 _TRACKS_MAX = 4
 _VARIANTS = "variants"  # the name of their buffer
 _SLOW_SHARE = 0.4  # of the usual rate; one step down a usual ladder stays above it
