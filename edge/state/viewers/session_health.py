@@ -19,7 +19,7 @@ BUFFER_SEGMENTS = 3  # players begin so far behind the live edge (RFC 8216 §6.3
 # segment, and a larger one less.
 _CREDIT_BELOW = 1.05
 _CREDIT_ABOVE = 0.8
-_CREDIT_REPORTED = 1.15
+_CREDIT_REPORTED = 1.15  # on top of a buffer that the player reports, which is rounded
 _BUFFER_MAX_S = 60.0
 _START_SEGMENTS = 1.5  # the first one may take so long, since it may be paced or still be encoded
 _SKIPPED_MAX = 32  # segments that a session may have got from other nodes; after more, its track begins anew
@@ -170,8 +170,11 @@ class SessionHealth:
         # The buffer now has what was left of it, and about one more segment (see `_CREDIT_BELOW`).
         left_s = max(0.0, -late_s)
         left_s += duration_s * (_CREDIT_BELOW if left_s + duration_s < usual_s else _CREDIT_ABOVE)
-        if buffer_s:  # a small reported buffer is believed too, with a margin for its rounding
-            left_s = min(left_s, max(0.0, buffer_s - took_s) + _CREDIT_REPORTED * duration_s)
+        # A small reported buffer is believed too. With low latency, a segment plays while it arrives, so a request
+        # drains the buffer only as far as it takes longer than its segment.
+        if buffer_s:
+            drained_s = max(0.0, took_s - duration_s)
+            left_s = min(left_s, max(0.0, buffer_s - drained_s) + _CREDIT_REPORTED * duration_s)
         track.empty_at = now + min(left_s, usual_s if segment.number is None else _BUFFER_MAX_S)
         track.number = segment.number
         self._latest = track

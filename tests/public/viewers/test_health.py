@@ -328,3 +328,12 @@ def test_a_session_is_poor_if_it_stalls_or_gets_far_less_than_it_had(tmp_path, e
         process.states(now)
     [stats] = process.meter.survey(lambda _: False, now + 5).paths.values()  # its viewer has just left
     assert (stats.addresses, stats.poor, stats.kbps) == (1, poor, 2 * kbps / every_s)
+
+
+def test_segments_that_play_while_they_arrive_are_not_late():
+    """With low latency, each response takes as long as its segment, give or take, and the buffer is small."""
+    process, rng, ended_at = Process(), random.Random(1), 0.0
+    for number in range(1, 100):
+        began_at, ended_at = ended_at, 2 * number + rng.uniform(0, 0.8)
+        process.request(f"/live/v/{number}.ts", ended_at, cmcd="bl%3D1500", took_s=ended_at - began_at)
+        assert process.states(ended_at) == {State.WELL: 1}
