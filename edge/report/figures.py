@@ -166,16 +166,19 @@ class SpanFigures:
             return [round(max(0.0, reduce(part)) / STEP_S, 2) for part in parts]
 
         sent = points(TOTAL, SENT, fmean)
-        # Bytes count at once, and viewers some seconds later. So there is no bitrate where the audience doubles.
-        counted = points(TOTAL, VIEWERS, fmean)
-        watching = [one if later <= 2 * one else 0 for one, later in pairwise([*counted, *counted[-1:]])]
+        watching = points(TOTAL, VIEWERS, fmean)
+        # Bytes count at once, and viewers some seconds later. So a single step has no bitrate if the audience doubles
+        # or halves in the next one.
+        if width == 1:
+            pairs = pairwise([*watching, *watching[-1:]])
+            watching = [viewers if viewers / 2 <= later <= 2 * viewers else 0 for viewers, later in pairs]
         return Curve(
             step_s=width * STEP_S,
             viewers=points(TOTAL, VIEWERS, max),
             in_trouble=points(TOTAL, TROUBLE, max),
             refused=points(TOTAL, REFUSED, max),
             kbps=[
-                _kbps(rate / viewers) if rate and viewers >= 0.5 else None
+                _kbps(rate / viewers) if viewers >= 0.5 else None
                 for rate, viewers in zip(sent, watching, strict=True)
             ],
             sent_kbps=[_kbps(rate) for rate in sent],

@@ -59,6 +59,24 @@ async def test_a_power_loss_takes_at_most_a_second_of_figures(running, start, re
     assert 1000 * (tenths - 10) <= found.total.sent_bytes <= 1000 * tenths
 
 
+@pytest.mark.parametrize(
+    ("span_s", "step_s", "expected"),
+    [(50, 10, [None, 800, 0, None, 800]), (10_000, 20, [800, 800, 0, 800, 800])],
+    ids=["single steps", "wider points"],
+)
+async def test_bitrate_is_left_out_only_where_late_counts_distort_it(
+    running, report, span_s, step_s, expected
+):
+    pune = await running.start("pune")
+    since = int(time.time() // 600 * 600 - 12_000)
+    for point, (viewers, kbps) in enumerate([(2, 800), (10, 800), (10, 0), (10, 800), (2, 800)]):
+        start_s = since + point * step_s
+        sent_bytes = viewers * kbps * 125 * step_s
+        pune.recorder.add_usage(Usage(start_s, start_s + step_s, {MAIN: viewers}, {MAIN: sent_bytes}))
+    curve = (await report(pune, since=since, until=since + span_s)).curve
+    assert (curve.step_s, curve.kbps[:5]) == (step_s, expected)
+
+
 async def test_corrections_and_names_are_merged_across_nodes(running, report):
     pune, agra = await running.start_nodes("pune", "agra")
     since = int(time.time() // 600 * 600 - 610)  # the two steps are in two blocks
