@@ -3,6 +3,7 @@
 import asyncio
 import random
 import shutil
+import threading
 import time
 import tracemalloc
 from contextlib import closing
@@ -37,6 +38,7 @@ from edge.state.view import NodeView
 from edge.state.viewers.usage import Usage
 from running_node import joined
 from speed import least_cpu_s
+from wait import PATIENCE_S
 
 MIB = 2**20
 STREAMS = [f"/live/{random.Random(number).getrandbits(128):x}/main.m3u8" for number in range(10_000)]
@@ -72,8 +74,14 @@ async def test_10000_streams_take_bounded_memory_and_all_count(running):
 
 async def test_usage_that_the_disk_does_not_take_is_dropped_and_counted(running):
     recorder = (await running.start("pune")).recorder
+    is_held, may_go_on = threading.Event(), threading.Event()
+    holding = asyncio.create_task(recorder.read(lambda _: (is_held.set(), may_go_on.wait(PATIENCE_S))))
+    await asyncio.sleep(0)
+    assert is_held.wait(PATIENCE_S)  # the thread that writes can now take no samples
     for _ in range(SAMPLES_WAITING_MAX + 10):
         recorder.add_usage(Usage(1, 2, {}, {}))
+    may_go_on.set()
+    await holding
     assert recorder.store.dropped["sample"] >= 10
 
 
