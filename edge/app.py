@@ -73,10 +73,12 @@ from edge.node.readiness import ReadinessCheck
 from edge.node.routing.cdn_registry import CdnRegistry
 from edge.node.routing.load_visits import LoadVisitor
 from edge.node.routing.reroutes import Rerouter
+from edge.node.routing.way_in import WayInMonitor
+from edge.node.survey import Surveyor
 from edge.node.viewers.shared_tokens import SharedTokens
 from edge.node.viewers.sites import watch_sites
 from edge.public.port.connections import ViewerConnections, idle_timeout_s
-from edge.public.routing.agent import serve_agent
+from edge.public.routing.agent import Agent
 from edge.public.routing.zones import CurrentZones
 from edge.report.collector import ReportCollector
 from edge.report.copies import Copier
@@ -246,6 +248,15 @@ class Node:
             # Routing
             self.rerouter = Rerouter(config, gossip, serving, events, on_event)
             self._cdn_registry = CdnRegistry(events, self.cdns, lambda: self.services.protection)
+            self._agent = Agent(gossip.view, self._takes_no_viewers, on_event)
+            self.way_in = WayInMonitor(
+                config=config,
+                gossip=gossip,
+                queries=serving.queries,
+                agent=self._agent,
+                not_ready=self._takes_no_viewers,
+                on_event=on_event,
+            )
             self.name_server = None
             if sockets.dns:
                 self.name_server = NameServer(
@@ -287,6 +298,7 @@ class Node:
                 lacks_connections=self._viewer_connections.are_short,
                 monsoon=self.monsoon,
                 pump=send,
+                way_in=lambda: self.way_in.report,
                 has_started=lambda: (
                     self._purges.is_current and not (self._joining.problem or self._is_delayed())
                 ),
@@ -320,6 +332,7 @@ class Node:
                 records=self.recorder.store,
                 streams=self.streams,
                 rerouter=self.rerouter,
+                way_in=self.way_in,
                 event_handlers=self._event_handlers,
                 keys=self._keys,
                 tasks=self._tasks,
@@ -435,6 +448,7 @@ class Node:
             "origins": self._origins.run,
             "streams": self.streams.run,
             "reroutes": self.rerouter.run,
+            "zone-events": self.way_in.tell,
             "registry": partial(self.events.keep_renewing, self.order_effects),
             "tls-files": self._tls.files.run,
             "admin-files": self._admin.authorizer.files.run,
@@ -465,6 +479,8 @@ class Node:
             )
         if self.member.zone_url:
             jobs["shared-viewers"] = self.serving.shared_viewers.run
+        if self.member.zone_url and self.config.public.zone_check:
+            jobs["zone-address"] = self.way_in.run
         if self.name_server:
             jobs |= {"dns": self.name_server.run, "dns-records": self.name_server.files.run}
         if signing:
@@ -484,9 +500,7 @@ class Node:
         if self.serving.front:
             stack.push_async_callback(self.serving.front.finish, self._close_s)
         if sockets.agent:
-            agent = partial(
-                serve_agent, sockets.agent, self.gossip.view, self._takes_no_viewers, self._on_event
-            )
+            agent = partial(self._agent.serve, sockets.agent)
             stack.callback(self._tasks.start("agent-connections", agent).cancel)
         log.info(
             "%s is running: public %s, admin %s, gossip %s",
@@ -500,11 +514,22 @@ class Node:
         readiness = ReadinessCheck(
             self.gossip, serving.queries, self._not_back, had_peers=self.store.has_peers
         )
+        surveyor = Surveyor(
+            config=self.config,
+            serving=serving,
+            way_in=self.way_in,
+            keys=self._keys,
+            signing_keys=self._signing_keys,
+            expiries=lambda: {"public": self._tls.expires_s, "admin": self._admin.authorizer.tls.expires_s},
+            not_ready=self._not_back,
+        )
         sources = AdminSources(
             view=self._view,
             metrics=lambda named: exposition(self._collector if named else self._collector.without_streams()),
             not_ready=self._not_ready,
             readiness=readiness.check,
+            survey=surveyor.survey,
+            not_joined=lambda: self._joining.problem,
             events=self.events,
             sync=BulkHandler(self.gossip, time.monotonic).handle,
             monsoon=self.monsoon,
@@ -633,7 +658,10 @@ class Node:
         streams = self.streams.status()
         health = self.serving.health
         view["totals"]["streams"] = self.serving.census.watching
-        view["viewers"] = viewers_json(health.cluster(), view["totals"]["streams"], health.streams, streams)
+        watching = view["totals"]["streams"]
+        view["viewers"] = viewers_json(
+            health.cluster(), watching, health.streams, streams, self.gossip.view()
+        )
         view["viewers"]["by_stream"] = streams_json(self.serving.census.cluster)
         view["reroutes"] = self.rerouter.status()
         listed = {*self.serving.census.cluster.by_stream, *health.streams}

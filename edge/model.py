@@ -271,6 +271,16 @@ class Member(Struct, frozen=True, array_like=True):
 BANDWIDTH_SOURCES = ("set", "learned", "interface")
 
 
+class WayIn(Struct, frozen=True, array_like=True, gc=False):
+    """The IP addresses behind a node's zone address (`edge.decide.routing.way_in`)."""
+
+    addresses: Annotated[int, Meta(ge=0, le=8)] = 1  # that are not dead
+    dead: Annotated[tuple[Label, ...], Meta(max_length=8)] = ()
+
+
+USUAL_WAY_IN = WayIn()
+
+
 class Load(Struct, frozen=True, array_like=True, gc=False):
     """Load report of one node. The node averages its rates over some seconds."""
 
@@ -284,6 +294,7 @@ class Load(Struct, frozen=True, array_like=True, gc=False):
     bandwidth_kbps: Count = 0  # 0: unknown
     capacity_max: Streams = 0  # viewers who fit at the lowest bitrate; 0: no more than `capacity`
     bandwidth_source: Annotated[int, Meta(ge=0, lt=len(BANDWIDTH_SOURCES))] = 0  # an index of these
+    way_in: WayIn | None = None  # None: `USUAL_WAY_IN`
 
     @property
     def bandwidth_is(self) -> str:

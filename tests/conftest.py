@@ -17,6 +17,8 @@ from certificates import Authority
 from cluster import Cluster
 from dns_server.in_process import dns_task
 from edge.decide.origins.source_health import ShieldHealth, SourceHealth
+from edge.model import host_of
+from edge.net import probe
 from edge.net.lag import LagMeter
 from edge.node.overload.publishing import LoadPublisher
 from nginx.site import RecordedWorker, worker_task
@@ -126,6 +128,23 @@ def _without_hedging_and_lag(request, monkeypatch):
         monkeypatch.setattr(SourceHealth, "patience_s", PATIENCE_S)
         monkeypatch.setattr(ShieldHealth, "patience_s", PATIENCE_S)
         monkeypatch.setattr(LagMeter, "run", lambda _: asyncio.Event().wait())
+
+
+@pytest.fixture(autouse=True)
+def _probes_stay_on_loopback(monkeypatch):
+    """Nodes in this process have zone addresses such as pune.example.com. They neither look these up nor connect."""
+    look_up, connect = probe.look_up, probe._connect
+
+    async def look_up_loopback(url):
+        return await look_up(url) if host_of(url).startswith(("127.", "::1", "localhost")) else []
+
+    async def connect_to_loopback(url, ip, *protocols):
+        if not ip.startswith(("127.", "::1", "localhost")):
+            raise OSError("not on this machine")
+        return await connect(url, ip, *protocols)
+
+    monkeypatch.setattr(probe, "look_up", look_up_loopback)
+    monkeypatch.setattr(probe, "_connect", connect_to_loopback)
 
 
 @pytest.fixture(autouse=True)

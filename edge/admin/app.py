@@ -37,12 +37,14 @@ from edge.model import ConfigError
 from edge.net.connections import SERVER
 from edge.net.tasks import wait_at_most
 from edge.node.orders.events import DurableEvents
+from edge.node.orders.key_handover import HANDOVER_PATH
 from edge.node.orders.keyring import KeyringManager
 from edge.node.origins.prewarm import Prewarmer
 from edge.node.origins.registry import OriginRegistry
 from edge.node.overload.monsoon import MonsoonRunner
 from edge.node.readiness import Readiness
 from edge.node.routing.cdn_registry import CdnRegistry
+from edge.node.survey import SURVEY_PATH, Survey
 from edge.public.parser import NOT_UTF8, is_utf8
 from edge.public.routing.redirects import Routes
 from edge.public.routing.route_query import BadRouteRequestError
@@ -81,6 +83,8 @@ class AdminSources:
     metrics: Callable[[bool], bytes]  # gets whether they may name streams
     not_ready: Callable[[], str]  # why the node should get no viewers; empty if it is ready
     readiness: Callable[[], Awaitable[Readiness]]
+    survey: Callable[[], Awaitable[Survey]]
+    not_joined: Callable[[], str]  # why the node has not joined its cluster; empty if it has
     events: DurableEvents
     sync: Handler
     monsoon: MonsoonRunner
@@ -118,7 +122,7 @@ class AdminApi:
     def app(self) -> web.Application:
         """The aiohttp application."""
         sources = self._sources
-        keys = KeysApi(sources.keys, sources.events)
+        keys = KeysApi(sources.keys, sources.events, sources.not_joined)
         app = web.Application(middlewares=[self._guard], client_max_size=_BODY_MAX_BYTES)
         app.router.add_static("/page/", PAGE)
         for path, get in (
@@ -130,7 +134,8 @@ class AdminApi:
             ("/v1/openapi.json", _json_handler(document)),
             ("/v1/audit", _json_handler(self._audit)),
             ("/v1/members", _json_handler(self._members)),
-            ("/v1/readiness", self._readiness),
+            ("/v1/readiness", _awaited(sources.readiness)),
+            (SURVEY_PATH, _awaited(sources.survey)),
             ("/v1/view", _json_handler(sources.view)),
             ("/v1/events", self._events),
             ("/v1/route", self._route),
@@ -142,7 +147,8 @@ class AdminApi:
             ("/v1/log", _json_handler(self._log_status)),
             ("/v1/schedule", _json_handler(sources.schedule.status)),
             ("/v1/keys", _json_handler(keys.status)),
-            ("/v1/signing-keys", self._signing_keys),
+            (HANDOVER_PATH, keys.hand_over),
+            ("/v1/signing-keys", _awaited(sources.signing_keys.status)),
             ("/v1/origins", _json_handler(sources.origins.status)),
             (CHECKS_PATH, self._check_streams),
             ("/v1/cdns", _json_handler(sources.cdns.status)),
@@ -218,15 +224,9 @@ class AdminApi:
         reason = self._sources.not_ready()
         return web.Response(status=503 if reason else 200, text=f"{reason or 'ready'}\n")
 
-    async def _readiness(self, request: web.Request) -> web.Response:
-        return _json(msgspec.to_builtins(await self._sources.readiness()))
-
     async def _prewarm(self, request: web.Request) -> web.Response:
         prewarm = self._sources.prewarm
         return _json(await prewarm.cluster_status() if "nodes" in request.query else prewarm.status())
-
-    async def _signing_keys(self, request: web.Request) -> web.Response:
-        return _json(msgspec.to_builtins(await self._sources.signing_keys.status()))
 
     async def _metrics(self, request: web.Request) -> web.Response:
         headers = {"Content-Type": "text/plain; version=0.0.4; charset=utf-8"}
@@ -366,6 +366,13 @@ def _with_body(answer: Callable[[web.Request, dict[str, Any]], Awaitable[web.Res
         assert rule
         assert rule.request
         return await answer(request, parse(rule.request, body))
+
+    return handler
+
+
+def _awaited(answer: Callable[[], Awaitable[msgspec.Struct]]) -> Handler:
+    async def handler(_: web.Request) -> web.Response:
+        return _json(msgspec.to_builtins(await answer()))
 
     return handler
 

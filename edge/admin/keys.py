@@ -7,6 +7,7 @@ POST {"remove": "3f", "force": false} refused while a member needs the key; with
 """
 
 import secrets
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -17,6 +18,7 @@ from edge.decide.orders.table import KEY_COMMANDS, Text
 from edge.model import PRESENT, ConfigError, Status
 from edge.net.sockets import is_from_this_machine
 from edge.node.orders.events import DurableEvents
+from edge.node.orders.key_handover import JOIN_KEY, encrypt_keys
 from edge.node.orders.keyring import KeyringManager
 from edge.wire import key_commands
 from edge.wire.key_commands import KeyCommand
@@ -29,6 +31,7 @@ class KeysApi:
 
     keyring: KeyringManager  # manages this node's keys
     events: DurableEvents  # sends changes to the other nodes
+    not_joined: Callable[[], str]  # why this node has not joined; empty if it has
 
     def __post_init__(self) -> None:
         self._keys = self.keyring.node.keys
@@ -39,6 +42,15 @@ class KeysApi:
             text = "a key must not be sent unencrypted; run the command on the node's own machine, or use https\n"
             return web.Response(status=403, text=text)
         return await create_event_response(self.events, self.apply, fields, 202)
+
+    async def hand_over(self, _: web.Request) -> web.Response:
+        """Answer a new host. The keys of a node that has not joined may be outdated."""
+        if self.not_joined():
+            return web.Response(status=503, text="this node has not joined its cluster\n")
+        try:
+            return web.json_response({"encrypted": encrypt_keys(self.keyring.config)})
+        except OSError, ValueError:
+            return web.Response(status=404, text=f"this node has no valid {JOIN_KEY}\n")
 
     def status(self) -> dict[str, Any]:
         """The keys of the cluster, as far as this node knows."""

@@ -76,6 +76,7 @@ Viewers = TypedDict(
         "capped": Object,
         "streams": Object,
         "places": list[Object],
+        "addresses": list[Object],  # zone addresses that are dead
         "unknown": Object | None,  # the other side of a partition
         "silent": Object | None,  # viewers who have left at once, or are cut off
     },

@@ -16,7 +16,9 @@ from edge.admin.tokens import Role
 from edge.decide.origins.stream_checks import CHECKS_PATH, StreamChecks
 from edge.dns.explain import DnsExplanation
 from edge.gossip.bulk import PATH as SYNC
+from edge.node.orders.key_handover import HANDOVER_PATH
 from edge.node.readiness import Readiness
+from edge.node.survey import SURVEY_PATH, Survey
 from edge.node.viewers.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES
 from edge.report import schema as report
 
@@ -99,6 +101,9 @@ RULES: dict[tuple[str, str], Rule] = {
     ("GET", "/v1/members"): Rule(summary="Members of the cluster.", response=responses.Members),
     ("GET", "/v1/readiness"): Rule(
         summary="What is missing before the next node may restart. Asks other members.", response=Readiness
+    ),
+    ("GET", SURVEY_PATH): Rule(
+        summary="What each member says about itself, for `edge doctor`. Takes seconds.", response=Survey
     ),
     ("GET", "/v1/view"): Rule(
         summary="Everything that this node knows about the cluster.", response=responses.View
@@ -267,6 +272,12 @@ RULES: dict[tuple[str, str], Rule] = {
     ("GET", "/v1/keys"): Rule(
         summary="The gossip keys' ids and fingerprints, and the members that have them.",
         response=responses.Keys,
+    ),
+    ("GET", HANDOVER_PATH): Rule(
+        summary="The keys in use, for a new host of a cluster file; encrypted with its join key.",
+        role=None,
+        response=responses.Object,
+        errors=(404, 503),
     ),
     ("POST", "/v1/keys"): _order(
         summary="Install a gossip key (by HTTPS or from this machine only), make it the primary key, or remove it.",

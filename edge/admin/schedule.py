@@ -132,6 +132,7 @@ class ScheduleApi:
             "beside": [other.name for other in overlapping],
             "verdict": _check_json(capacity.check_capacity(needed, available, config.safe_load)),
             "bitrate": asdict(capacity.check_bitrate(peak, self.view())),
+            "balancers": capacity.describe_balancers(event, self.view(), available),
             "zones": {
                 zone: _check_json(check) | {"share": round(shares.get(zone, 0.0), 4)}
                 for zone, check in zones.items()

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from edge.decide.overload.caps import CapReason
+from edge.decide.routing.way_in import dead_addresses, describe_dead
 from edge.decide.viewers.health import (
     CRITICAL,
     LEVELS,
@@ -16,6 +17,7 @@ from edge.decide.viewers.health import (
     level_of,
 )
 from edge.model import PLACES_TOLD
+from edge.state.view import ClusterView
 
 _RUNBOOK = "EdgeViewersInTrouble"
 # What a reason means, and the command that says more.
@@ -50,8 +52,9 @@ def viewers_json(
     watching: int,
     streams: Mapping[str, bool],
     stuck_or_moved: Sequence[Mapping[str, Any]],
+    view: ClusterView,
 ) -> dict[str, Any]:
-    """`streams` are the live ones at this node, and whether they advance. The last is `StreamMonitor.status`."""
+    """`streams` are the live ones at this node, and whether they advance. The next is `StreamMonitor.status`."""
     total = health.total
     parts: dict[str, dict[str, Any]] = {
         "trouble": _share_json(total.reasons, total.share),
@@ -68,7 +71,13 @@ def viewers_json(
         }
         for (zone, isp), place in health.troubled_places()[:PLACES_TOLD]
     ]
-    level = max((str(part["level"]) for part in (*parts.values(), *places)), key=LEVELS.index)
+    addresses = [
+        {"zone": zone, "url": url, "dead": way_in.dead, "text": describe_dead(url, way_in, view)}
+        | {"level": WARNING if way_in.addresses else CRITICAL}
+        | {"command": "edge doctor", "runbook": "EdgeZoneAddressDead"}
+        for url, (zone, way_in) in sorted(dead_addresses(view).items())
+    ]
+    level = max((str(part["level"]) for part in (*parts.values(), *places, *addresses)), key=LEVELS.index)
     unknown = _unknown_json(health) if health.other_side.nodes else None
     silent = _silent_json(health.silent) if health.silent else None
     if (unknown or silent) and level == OK:  # these viewers may be in trouble
@@ -78,6 +87,7 @@ def viewers_json(
         "watching": watching,
         **parts,
         "places": places,
+        "addresses": addresses,
         "unknown": unknown,
         "silent": silent,
     }

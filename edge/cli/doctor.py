@@ -1,4 +1,4 @@
-"""`edge doctor`: plays a stream through the cluster, and says what is wrong."""
+"""`edge doctor`: examines the cluster, or plays a stream through it, and says what is wrong."""
 
 import asyncio
 import re
@@ -13,6 +13,7 @@ from click.core import ParameterSource
 from edge.cli.client import TIMEOUT_S, node_options, open_session, viewer_tls_context
 from edge.cli.examples import examples
 from edge.cli.output import print_json
+from edge.doctor.cluster import examine_cluster
 from edge.doctor.examine import Admin, Options, examine
 from edge.doctor.report import Diagnosis
 from edge.doctor.urls import origin_of, resolve, shown
@@ -28,11 +29,12 @@ _HEADER = re.compile(r"([A-Za-z0-9-]+): *([ -~]*)")
 
 @click.command(
     epilog=examples(
+        "edge doctor",
         "edge doctor http://127.0.0.1:7780/v1/route/live/main.m3u8",
         "edge doctor https://video.example.com/live/main.mpd --site https://www.example.com",
     )
 )
-@click.argument("url", metavar="URL")
+@click.argument("url", metavar="[URL]", required=False)
 @click.option("--site", default="", metavar="URL", help="Play as a page of this site does, and check CORS.")
 @click.option(
     "--header",
@@ -43,16 +45,20 @@ _HEADER = re.compile(r"([A-Za-z0-9-]+): *([ -~]*)")
     help="Header for the host of URL, e.g. a Cookie with the token. May be repeated.",
 )
 @node_options
-def doctor(url: str, site: str, headers: tuple[str, ...], admin: str, output: str) -> None:
-    """Play a stream, and say what is wrong and what to do.
+def doctor(url: str | None, site: str, headers: tuple[str, ...], admin: str, output: str) -> None:
+    """Examine the cluster or a stream, and say what to do.
+
+    Without a URL, it asks all nodes whether the cluster would survive one fault. Run it before each match.
 
     URL is what players get: an HLS playlist or an MPD, signed if need be. The command checks caching, the
     addresses of nodes, certificates, CORS, clocks and proxies, and explains refusals. If the admin port
     answers, it checks all members, name servers and backup encoders. It takes a few seconds, at most 90, and counts as
     two viewers. Exit status 1 if there is a problem; warnings do not count.
     """
+    if url is None and (site or headers):
+        raise ConfigError("URL", "is needed with --site and --header", "add the URL that players get")
     options = Options(
-        url=_url(url, "URL", "https://video.example.com/live/main.m3u8"),
+        url="" if url is None else _url(url, "URL", "https://video.example.com/live/main.m3u8"),
         tls=viewer_tls_context(),
         site=origin_of(_url(site, "--site", "https://www.example.com")) if site else "",
         headers=dict(map(_header, headers)),
@@ -61,6 +67,8 @@ def doctor(url: str, site: str, headers: tuple[str, ...], admin: str, output: st
 
     async def run() -> Diagnosis:
         async with open_session(aiohttp.ClientTimeout(total=TIMEOUT_S)) as http:
+            if url is None:
+                return await examine_cluster(http, admin)
             return await examine(options, Admin(http=http, url=admin, is_given=is_given))
 
     report = asyncio.run(run())
@@ -72,7 +80,7 @@ def doctor(url: str, site: str, headers: tuple[str, ...], admin: str, output: st
         }
         print_json(
             {
-                "url": shown(options.url),
+                "url": options.url and shown(options.url),
                 **counts,
                 "findings": [finding._asdict() for finding in report.findings],
             }

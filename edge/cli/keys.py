@@ -1,16 +1,19 @@
 """`edge keys`: rotates the gossip keys of a running cluster."""
 
+from pathlib import Path
 from typing import Any, BinaryIO
 
 import click
 
-from edge.cli.client import node_options, poll, request
+from edge.cli.client import connection_options, node_options, poll, request
 from edge.cli.ending import fail
 from edge.cli.events import ORDER_WAIT_S, describe_progress, wait_until_applied
 from edge.cli.examples import examples
 from edge.cli.output import make_console, plain_table, print_json
 from edge.model import ConfigError, shorten_names
-from edge.net.text_files import SAVE_AS_UTF8, decode_text
+from edge.net.key_files import create_key_file
+from edge.net.text_files import SAVE_AS_UTF8, decode_text, read_text
+from edge.node.orders.key_handover import HANDOVER_PATH, decrypt_keys
 from edge.wire.keys import parse_key
 
 _PATH = "/v1/keys"
@@ -73,6 +76,19 @@ def use(id: str, force: bool, admin: str, output: str) -> None:
 def remove(id: str, force: bool, admin: str, output: str) -> None:
     """Remove key ID from all members. Nodes that have no other key can no longer join."""
     _send_command({"remove": id, "force": force}, admin, output)
+
+
+@keys.command(hidden=True)
+@click.argument("join_key")
+@click.argument("folder", type=click.Path(exists=True, file_okay=False, path_type=Path))
+@connection_options
+def fetch(join_key: str, folder: Path, admin: str) -> None:
+    """Write the keys that a node uses into FOLDER. The script of `edge init` runs this on a new host."""
+    files = decrypt_keys(str(request(admin, HANDOVER_PATH).get("encrypted")), read_text(join_key, "JOIN_KEY"))
+    if not files:
+        raise ConfigError("JOIN_KEY", f"{admin} has another one", "install the present folder on both hosts")
+    for name, content in files.items():
+        create_key_file(str(folder / name), content, "FOLDER")
 
 
 def _send_command(body: dict[str, Any], admin: str, output: str) -> None:

@@ -156,6 +156,8 @@ def _print_capacity(event: dict[str, Any]) -> None:
         click.echo(f"  {zone or '-'}: {numbers}: {check['text']}")
     if bitrate := event["bitrate"]:
         click.echo(f"  {bitrate['text']}")
+    for line in event.get("balancers", ()):
+        click.echo(f"  {line}")
 
 
 def _format_duration(seconds: float) -> str:

@@ -37,6 +37,9 @@ def summary_lines(viewers: dict[str, Any], width: int, text_lines: int) -> list[
     if unknown := viewers["unknown"]:
         answers = {name: _on_this_side(answer) for name, answer in answers.items()}
         answers["Other side"] = _other_side(unknown)
+    if dead := viewers.get("addresses"):
+        level = max((address["level"] for address in dead), key=list(_LEVELS).index)
+        answers["Way in"] = _Answer(level, "; ".join(address["text"] for address in dead), dead[0])
     lines = []
     steps = set()
     indent = " " * NAME_WIDTH

@@ -55,6 +55,10 @@ class PublicConfig:
         examples=["https://pune.cdn.example.com"],
         title="an HTTP URL of up to 63 characters",
     )
+    zone_check: bool = setting(
+        "Probe the zone address, and let viewers go to other zones while it is dead (true or false).",
+        default=True,
+    )
     agent_bind: str = setting(
         "TCP address at which HAProxy's agent-check gets the weight of this node, host:port. Default: none.",
         default="",

@@ -3,7 +3,7 @@
 import ssl
 import time
 
-from edge.doctor.report import Diagnosis, duration
+from edge.doctor.report import Diagnosis, Level, duration
 from edge.doctor.transport import NoReplyError, Reply
 from edge.doctor.urls import origin_of
 
@@ -37,10 +37,15 @@ def check_expiry(report: Diagnosis, reply: Reply) -> None:
         )
     except KeyError, ValueError:
         return
-    origin = origin_of(reply.url)
+    check_dates(report, origin_of(reply.url), begins, ends, "warning")
+
+
+def check_dates(report: Diagnosis, whose: str, begins: float, ends: float, level: Level) -> None:
+    """Report a certificate that expires soon, at a level."""
     left_s = ends - time.time()
     if left_s < min(SOON_S, (ends - begins) / 4):
-        text = f"The certificate of {origin} expires in {duration(left_s)}."
-        report.add("warning", "certificates", text, _RENEW, cause=origin)
+        when = f"expires in {duration(left_s)}" if left_s > 0 else "has expired"
+        report.add(level, "certificates", f"The certificate of {whose} {when}.", _RENEW, cause=whose)
     else:
-        report.add("ok", "certificates", "All are trusted, and none expires soon.")
+        trust = "All are trusted, and none" if level == "warning" else "None"
+        report.add("ok", "certificates", f"{trust} expires soon.")

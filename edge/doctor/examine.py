@@ -14,14 +14,14 @@ from edge.dns.explain import DnsExplanation
 from edge.doctor import clocks, proxies
 from edge.doctor.addresses import Addresses
 from edge.doctor.congestion import check_congestion_control
-from edge.doctor.failover import check_encoders, check_failover
+from edge.doctor.failover import check_failover, check_stream
 from edge.doctor.members import (
     AdminError,
     ListedMember,
+    ListedView,
     check_bandwidth,
     check_members,
     fetch_json,
-    fetch_members,
 )
 from edge.doctor.name_servers import check_name_servers
 from edge.doctor.nodes import NodeAnswer, Nodes
@@ -30,6 +30,7 @@ from edge.doctor.report import Diagnosis
 from edge.doctor.transport import open_client
 from edge.doctor.urls import origin_of
 from edge.doctor.viewer import Viewer
+from edge.http.marks import path_to_sign, without_tokens
 from edge.model import host_of
 from edge.public.viewers.echo import ECHO_PATH
 
@@ -101,7 +102,6 @@ async def _ask_nodes(viewer: Viewer, nodes: Nodes, admin: Admin) -> None:
     checks = [_check_dns(viewer, admin, is_its_cluster=members is not None)]
     if members is not None:
         checks += [check_members(viewer.report, nodes, members), _check_encoders(viewer, nodes, admin)]
-        checks.append(check_bandwidth(viewer.report, admin.http, admin.url))
     elif used:
         viewer.report.add(
             "note", "encoders", "Not checked. With --admin, a node asks the origin and its backups."
@@ -114,7 +114,11 @@ async def _ask_nodes(viewer: Viewer, nodes: Nodes, admin: Admin) -> None:
 async def _check_encoders(viewer: Viewer, nodes: Nodes, admin: Admin) -> None:
     node = await nodes.behind(viewer.entry) if viewer.servers else None
     prefix = urlsplit(node.reply.url).path.removesuffix(ECHO_PATH) if node else ""
-    await check_encoders(viewer.report, admin.http, admin.url, viewer.entry, prefix)
+    url = urlsplit(viewer.entry)
+    path = without_tokens(
+        path_to_sign(url.path.removeprefix(prefix), url.query)
+    )  # a proxy removes the prefix
+    await check_stream(viewer.report, admin.http, admin.url, path, url.netloc, level="warning")
 
 
 async def _check_dns(viewer: Viewer, admin: Admin, *, is_its_cluster: bool) -> None:
@@ -129,7 +133,7 @@ async def _check_dns(viewer: Viewer, admin: Admin, *, is_its_cluster: bool) -> N
 async def _list_members(report: Diagnosis, used: list[NodeAnswer], admin: Admin) -> list[ListedMember] | None:
     """The members of the cluster that has answered the player; None if they are not known."""
     try:
-        members = await fetch_members(admin.http, admin.url)
+        view = await fetch_json(admin.http, admin.url, "/v1/view", ListedView)
     except AdminError as error:
         if admin.is_given:
             remedy = "Check --admin, --token-file, and --ca, --cert and --key if it needs them."
@@ -139,7 +143,9 @@ async def _list_members(report: Diagnosis, used: list[NodeAnswer], admin: Admin)
                 "note", "cluster", f"The default admin port {error}. With --admin, all members are checked."
             )
         return None
+    members = [member for member in view.members if member.status != "left"]
     if admin.is_given or {member.name for member in members} & {node.echo.node for node in used}:
+        check_bandwidth(report, view)
         return members
     text = "The default admin port may be of another cluster. With --admin, all members are checked."
     report.add("note", "cluster", text)

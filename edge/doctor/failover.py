@@ -1,7 +1,7 @@
 """Says whether viewers would go on watching if one machine lost power, or the encoder died."""
 
 from collections.abc import Sequence
-from urllib.parse import urlencode, urlsplit
+from urllib.parse import urlencode
 
 import aiohttp
 
@@ -11,17 +11,18 @@ from edge.decide.origins.stream_checks import (
     MEANINGS,
     AtOrigin,
     StateAtOrigin,
+    StreamCheck,
     StreamChecks,
 )
 from edge.doctor.members import AdminError, ListedMember, fetch_json
 from edge.doctor.nodes import NodeAnswer, Nodes
-from edge.doctor.report import Diagnosis
+from edge.doctor.report import Diagnosis, Level
 from edge.doctor.urls import origin_of, resolve, shown
-from edge.http.marks import ROUTE_PATH, path_to_sign, without_tokens
+from edge.http.marks import ROUTE_PATH
 
 ADDRESSES_MAX = 16  # that are checked
 _STALLS = "The stream would stall if a machine lost power:"
-_SET_ADDRESS = (
+SET_ADDRESS = (
     "Put a load balancer or floating addresses in front of each zone (`edge failover-config`), and set "
     "public.zone_advertise."
 )
@@ -45,7 +46,7 @@ async def check_failover(
     addresses = sorted(set(by_node.values()) - {""})
     if without := sorted(name for name, url in by_node.items() if not url):
         text = f"{_STALLS} {report.quote(without[0])} has no zone address, so its viewers wait for a timeout."
-        report.add("warning" if addresses else "note", "failover", text, _SET_ADDRESS)
+        report.add("warning" if addresses else "note", "failover", text, SET_ADDRESS)
     for member in members:
         if member.zone_url and origin_of(entry) == _origin(member.public) != _origin(member.zone_url):
             effect = (
@@ -57,14 +58,14 @@ async def check_failover(
             )
     for address in addresses[:ADDRESSES_MAX]:
         if await _leads_to_its_nodes(report, nodes, address) and members:
-            _check_reserve(report, address, [member for member in members if member.zone_url == address])
+            check_reserve(report, address, [member for member in members if member.zone_url == address])
     if addresses and not members:
         text = "Nodes have a zone address. With --admin, it is checked that each could lose a node."
         report.add("note", "failover", text)
     elif addresses:
         text = (
             "The stream would survive the loss of a node: each zone address has others with room for its viewers. "
-            "Whether a second machine would take over from a load balancer cannot be seen from here."
+            "Without a URL, this command also checks the load balancers."
         )
         report.add("ok", "failover", text)
 
@@ -83,7 +84,8 @@ async def _leads_to_its_nodes(report: Diagnosis, nodes: Nodes, address: str) -> 
     return False
 
 
-def _check_reserve(report: Diagnosis, address: str, members: Sequence[ListedMember]) -> None:
+def check_reserve(report: Diagnosis, address: str, members: Sequence[ListedMember]) -> None:
+    """Check that the members behind a zone address could lose one of them."""
     loads = [member.load for member in members if member.load and member.load.capacity and member.load.health]
     viewers = sum(load.streams for load in loads)
     left = sum(load.capacity for load in loads) - max((load.capacity for load in loads), default=0)
@@ -106,18 +108,16 @@ def _origin(url: str) -> str:
 _HELP = "docs/backup-encoders.md"
 
 
-async def check_encoders(
-    report: Diagnosis, http: aiohttp.ClientSession, admin: str, entry: str, prefix: str
-) -> None:
-    """Let a node ask its origins for the stream at the URL `entry`. A proxy removes `prefix` from its path."""
-    url = urlsplit(entry)
-    path = without_tokens(path_to_sign(url.path.removeprefix(prefix), url.query))
-    target = f"{CHECKS_PATH}?{urlencode({'stream': path, 'host': url.netloc})}"
+async def check_stream(
+    report: Diagnosis, http: aiohttp.ClientSession, admin: str, path: str, host: str = "", *, level: Level
+) -> list[StreamCheck]:
+    """Let a node ask its origins for a stream. `level` is that of a backup which could not take over."""
+    target = f"{CHECKS_PATH}?{urlencode({'stream': path, 'host': host})}"
     try:
         checks = await fetch_json(http, admin, target, StreamChecks, CHECK_MAX_S + 2)
     except AdminError as error:
         report.add("note", "encoders", f"Not checked: the admin port {error}.")
-        return
+        return []
     for check in checks.streams:
         if check.origins and check.origins[0].state is StateAtOrigin.ENDED:
             continue  # a recording
@@ -135,14 +135,17 @@ async def check_encoders(
         if len(check.origins) == 1:
             report.add("note", "backup", "The stream has no backup.", f"Add a second origin ({_HELP}).")
         for backup in backups:
-            _report_backup(report, backup)
+            _report_backup(report, backup, level if check.noticed else "warning")
+    return checks.streams
 
 
-def _report_backup(report: Diagnosis, backup: AtOrigin) -> None:
+def _report_backup(report: Diagnosis, backup: AtOrigin, level: Level) -> None:
     text = f"The backup {report.quote(backup.url)} {MEANINGS[backup.state]}"
     if backup.state is not StateAtOrigin.LIVE:
         remedy = "Check that its encoder runs, and that it publishes the same paths and accepts the same credentials."
-        report.add("warning", "backup", f"{text}.", remedy)
+        report.add(
+            "warning" if backup.state is StateAtOrigin.UNPROVEN else level, "backup", f"{text}.", remedy
+        )
     elif backup.aligned is False:
         remedy = f"After a move, players may have to load the stream anew. Align the encoders ({_HELP})."
         report.add("warning", "backup", f"{text}, but is not aligned.", remedy)

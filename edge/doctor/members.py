@@ -2,7 +2,6 @@
 
 import asyncio
 from collections import Counter
-from contextlib import suppress
 
 import aiohttp
 import msgspec
@@ -30,6 +29,7 @@ class ListedMember(msgspec.Struct):
     name: str
     status: str
     public: str
+    zone: str = ""
     tags: dict[str, str] = {}
     load: ListedLoad | None = None
 
@@ -44,31 +44,35 @@ class _Bandwidth(msgspec.Struct):
     advice: str = ""
 
 
-class _View(msgspec.Struct):
+class _DeadAddress(msgspec.Struct):
+    text: str
+
+
+class _Stream(msgspec.Struct):
+    stream: str
+
+
+class _Viewers(msgspec.Struct):
+    addresses: list[_DeadAddress] = []
+    by_stream: list[_Stream] = []
+
+
+class ListedView(msgspec.Struct):
+    """What is read of `GET /v1/view`."""
+
     members: list[ListedMember]
     bandwidth: _Bandwidth = msgspec.field(default_factory=_Bandwidth)
+    viewers: _Viewers = msgspec.field(default_factory=_Viewers)
 
 
 class AdminError(Exception):
     """The admin port gives no list of members; the message says what it does."""
 
 
-async def fetch_members(http: aiohttp.ClientSession, admin: str) -> list[ListedMember]:
-    """The members that have not left.
-
-    Raises:
-        AdminError: the admin port does not list them.
-    """
-    view = await fetch_json(http, admin, "/v1/view", _View)
-    return [member for member in view.members if member.status != "left"]
-
-
-async def check_bandwidth(report: Diagnosis, http: aiohttp.ClientSession, admin: str) -> None:
+def check_bandwidth(report: Diagnosis, view: ListedView) -> None:
     """Say which limits the nodes have, and how to teach those that know none."""
-    with suppress(AdminError):  # it has just listed the members
-        found = (await fetch_json(http, admin, "/v1/view", _View)).bandwidth
-        if found.text:
-            report.add("note" if found.advice else "ok", "bandwidth", f"Limits: {found.text}.", found.advice)
+    if (found := view.bandwidth).text:
+        report.add("note" if found.advice else "ok", "bandwidth", f"Limits: {found.text}.", found.advice)
 
 
 async def fetch_json[Body](

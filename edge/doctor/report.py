@@ -19,6 +19,7 @@ Topic = Literal[
     "transport",
     "clocks",
     "cluster",
+    "settings",
     "bandwidth",
     "failover",
     "encoders",

@@ -13,7 +13,7 @@ from edge.gossip.region_sums import RegionSums
 from edge.model import Load, RegionSum, is_http_url
 from edge.state.regions import corrected, sum_loads
 from edge.state.reports import Report
-from edge.state.view import ClusterView, Link, NodeView, mark_failing
+from edge.state.view import ClusterView, Link, NodeView, mark_failing, mark_shut_out
 
 _OTHER_REGIONS_EVERY_S = 1.0
 
@@ -43,30 +43,28 @@ class ViewBuilder:
         version = core.version + reports_version + partitions.version
         if self._view is None or self._view.version != version:
             regions = self.region_sums.by_region()
-            nodes = self._build_nodes(regions, now)
+            nodes = mark_failing(mark_shut_out(self._build_nodes(regions, now)))
             self._view = ClusterView(version, core.name, nodes, partitions.partition, regions)
         return self._view
 
-    def _build_nodes(self, reported: Mapping[str, RegionSum], now: float) -> tuple[NodeView, ...]:
+    def _build_nodes(self, reported: Mapping[str, RegionSum], now: float) -> list[NodeView]:
         """Return all members, ordered by name. `reported` are the sums that the regions have published."""
         core = self.core
         peers = sorted(core.members.peers(), key=lambda peer: peer.member.name)
         if not core.regions.are_summed:
-            return mark_failing([_build_node(core, peer, _load_of(core, peer), now) for peer in peers])
+            return [_build_node(core, peer, _load_of(core, peer), now) for peer in peers]
         if now >= self._others_until or self._reputation_version != core.reputation.version:
             self._others_until = now + _OTHER_REGIONS_EVERY_S
             self._reputation_version = core.reputation.version
             self._others.clear()
             self._known = _sum_known_loads(core, peers)
         region = core.me.region
-        return mark_failing(
-            [
-                _build_node(core, peer, _load_of(core, peer), now)
-                if peer.member.region == region
-                else self._build_other(peer, reported, now)
-                for peer in peers
-            ]
-        )
+        return [
+            _build_node(core, peer, _load_of(core, peer), now)
+            if peer.member.region == region
+            else self._build_other(peer, reported, now)
+            for peer in peers
+        ]
 
     def _build_other(self, peer: Peer, reported: Mapping[str, RegionSum], now: float) -> NodeView:
         """Return a node of another region, whose load is corrected by that of its region."""

@@ -17,7 +17,7 @@ from edge.metrics import cache, cluster, operations, viewers
 from edge.metrics.cache import stream_metrics
 from edge.metrics.families import counter, gauge
 from edge.metrics.health import census_metrics, health_metrics, reroute_metrics
-from edge.metrics.routing import cdn_metrics, dns_metrics
+from edge.metrics.routing import cdn_metrics, dns_metrics, way_in_metrics
 from edge.metrics.summary import summary_metrics
 from edge.net.backup import BackupSocket
 from edge.net.discovery import Discovery
@@ -37,6 +37,7 @@ from edge.node.origins.prewarm import Prewarmer
 from edge.node.origins.streams import StreamMonitor
 from edge.node.overload.monsoon import MonsoonRunner
 from edge.node.routing.reroutes import Rerouter
+from edge.node.routing.way_in import WayInMonitor
 from edge.public.port.connections import ViewerConnections
 from edge.public.routing.zones import CurrentZones
 from edge.report.store import RecordStore
@@ -70,6 +71,7 @@ class MetricSources:
     records: RecordStore
     streams: StreamMonitor
     rerouter: Rerouter
+    way_in: WayInMonitor
     event_handlers: EventHandlers
     keys: KeyringManager
     tasks: TaskSupervisor
@@ -130,8 +132,10 @@ class NodeCollector(Collector):
         yield from viewers.routing_metrics(serving.traffic, serving.routes, serving.traffic.viewers.share)
         yield from health_metrics(serving.health, node.view(), serving.cache.services)
         yield from census_metrics(serving.census, sources.streams_max)
-        summary = viewers_json(serving.health.cluster(), 0, serving.health.streams, sources.streams.status())
+        health = serving.health
+        summary = viewers_json(health.cluster(), 0, health.streams, sources.streams.status(), node.view())
         yield from summary_metrics(summary, node.view(), sources.cluster)
+        yield from way_in_metrics(sources.way_in, node.view())
         yield from reroute_metrics(sources.rerouter)
         yield from viewers.admission_metrics(serving.sessions, serving.editor)
         yield from viewers.quality_metrics(serving.quality, serving.health.survey.reports_read)

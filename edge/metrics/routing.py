@@ -1,16 +1,34 @@
-"""Metrics of other CDNs, and of a node that is a name server."""
+"""Metrics of zone addresses, of other CDNs, and of a node that is a name server."""
 
 import time
 from collections.abc import Iterator
 
 from prometheus_client.core import Metric
 
+from edge.decide.routing.way_in import dead_addresses
 from edge.decide.routing.zone_choice import ZoneChoice
 from edge.dns.supervisor import NameServer
 from edge.dns.wire import Code
 from edge.metrics.families import counter, gauge
 from edge.node.cdns import Cdns
 from edge.node.orders.cdn_purges import CdnPurges
+from edge.node.routing.way_in import WayInMonitor
+from edge.state.view import ClusterView
+
+
+def way_in_metrics(monitor: WayInMonitor, view: ClusterView) -> Iterator[Metric]:
+    """The zone addresses of the cluster, and the certificate at that of this node."""
+    dead = {node.member.zone: 0 for node in view.alive if node.member.zone_url}
+    dead |= {zone: len(way_in.dead) for zone, way_in in dead_addresses(view).values()}
+    yield gauge(
+        "edge_zone_addresses_dead", "IP addresses of a zone at which no viewer gets in.", dead, "zone"
+    )
+    if expiries := [probe.validity[1] for probe in monitor.probes.values() if probe.validity]:
+        yield gauge(
+            "edge_zone_certificate_expiry_timestamp_seconds",
+            "Unix time at which the certificate expires that viewers get at this node's zone address.",
+            min(expiries),
+        )
 
 
 def cdn_metrics(cdns: Cdns, purges: CdnPurges) -> Iterator[Metric]:

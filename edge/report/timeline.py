@@ -21,7 +21,17 @@ from edge.report.wording import duration, listed
 # Kinds of events, with the kinds that they end.
 _ENDS = {"released": "quarantined", "storm-over": "storm", "clock-ok": "clock"}
 # Faults of a subject, which last until an event about it is no fault.
-_OF_SUBJECT = ("origin", "cut-off", "cdn", "stream", "balancer", "nginx", "nginx-status", "state")
+_OF_SUBJECT = (
+    "origin",
+    "cut-off",
+    "cdn",
+    "stream",
+    "balancer",
+    "zone-address",
+    "nginx",
+    "nginx-status",
+    "state",
+)
 _OTHERS = ("monsoon", "shortage", "quality", "path", "reroute", "cluster-key", "conflict", "purges")
 # Members and partitions are not among them: `edge.report.presence` knows more about these than any one node did.
 SHOWN_KINDS = frozenset((*_OF_SUBJECT, *_ENDS, *_ENDS.values(), *_OTHERS, ORDER, PURGE, WORST))

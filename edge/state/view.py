@@ -6,7 +6,7 @@ It is built when it is needed, at most once for each change. Equal views lead to
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from edge.model import Load, Member, Quality, RegionSum, Status, TopSegments
+from edge.model import USUAL_WAY_IN, Load, Member, Quality, RegionSum, Status, TopSegments, WayIn
 from edge.state.reports import Report
 
 # Thousands of load reports arrive each second, and a new view for each would cost more than all answers.
@@ -37,6 +37,7 @@ class NodeView:
     reputation: int = 100  # this node's score for it, 0 to 100
     quarantined: bool = False  # gets no viewers because of its reputation
     failing: bool = False  # gets no viewers while others can take them, see `mark_failing`
+    is_shut_out: bool = False  # gets no viewers because its zone address is dead, see `mark_shut_out`
 
     @property
     def name(self) -> str:
@@ -64,16 +65,30 @@ class NodeView:
         return self.load.value.level if self.load else 0
 
     @property
+    def way_in(self) -> WayIn:
+        """What it reports of its zone address."""
+        return (self.load and self.load.value.way_in) or USUAL_WAY_IN
+
+    @property
     def serves(self) -> bool:
-        """Whether it answers requests for objects: as `takes_viewers`, but its capacity may be 0."""
+        """Whether it answers requests for objects: it is alive, healthy, not quarantined, and has a public URL."""
         healthy = self.load is None or self.load.value.health > 0
         return self.alive and healthy and not self.quarantined and bool(self.member.public)
 
     @property
     def takes_viewers(self) -> bool:
-        """Whether it may get new viewers: alive, healthy, not quarantined, and with capacity and a public URL."""
+        """Whether it may get new viewers: it `serves`, has capacity, and is not shut out."""
         healthy = self.load is None or (self.load.value.health > 0 and self.load.value.capacity > 0)
-        return self.alive and healthy and not self.quarantined and bool(self.member.public)
+        is_excluded = self.quarantined or self.is_shut_out
+        return self.alive and healthy and not is_excluded and bool(self.member.public)
+
+
+def mark_shut_out(nodes: Sequence[NodeView]) -> Sequence[NodeView]:
+    """Mark the nodes whose zone address is dead, unless no other node takes viewers."""
+    dead = {node.name for node in nodes if node.load and node.load.value.way_in and not node.way_in.addresses}
+    if dead and any(node.takes_viewers and node.name not in dead for node in nodes):
+        return [replace(node, is_shut_out=True) if node.name in dead else node for node in nodes]
+    return nodes
 
 
 def mark_failing(nodes: Sequence[NodeView]) -> tuple[NodeView, ...]:

@@ -320,9 +320,10 @@ def encode_record(member: Member, away_s: int = 0) -> bytes:
 def encode_row(row: LoadRow) -> bytes:
     """Encode a row of `Loads`. Empty fields at its end, and at that of its load, are left out."""
     encoded = encode(row)
-    if not row.load.bandwidth_source:
-        has_bandwidth = row.load.bandwidth_kbps or row.load.capacity_max
-        before, _, after = encoded.rpartition(b",0]," if has_bandwidth else b",0,0,0],")
+    load = row.load
+    if load.way_in is None:
+        zeros = 0 if load.bandwidth_source else 1 if load.bandwidth_kbps or load.capacity_max else 3
+        before, _, after = encoded.rpartition(b",0" * zeros + b",null],")
         encoded = b"%b],%b" % (before, after)
     return encoded if row.purges else encoded.removesuffix(b",0]" if row.keys else b',"",0]') + b"]"
 

@@ -34,6 +34,7 @@ class Streams:
     def __init__(self, origin):
         self.is_live = True
         self.has_timeline = True
+        self.has_parts = False
         self.stopped_at = None
         self.ahead_s = 0  # of the encoder's clock
         self.query = lambda: ""  # of the segments in an HLS playlist
@@ -70,6 +71,9 @@ class Streams:
         ]
         lines.append(f"#EXT-X-PROGRAM-DATE-TIME:{datetime.fromtimestamp(first, UTC).isoformat()}")
         lines += [f"#EXTINF:1,\n{number}.m4s{query}" for number in range(first, self._end)]
+        if self.has_parts:
+            lines.insert(2, "#EXT-X-PART-INF:PART-TARGET=0.5")
+            lines.append(f'#EXT-X-PART:DURATION=0.5,URI="{self._end}.0.m4s"')
         return "\n".join([*lines, "" if self.is_live else "#EXT-X-ENDLIST\n"])
 
     def _mpd(self):

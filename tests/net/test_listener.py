@@ -13,7 +13,7 @@ from edge.config import AdminConfig
 from edge.net.event_loop import EventLoop
 from edge.net.listener import RETRY_S, accept_connections
 from edge.public.port.connections import ViewerConnections
-from edge.public.routing.agent import serve_agent
+from edge.public.routing.agent import Agent
 
 TURNS = range(8)  # by the last of them, the connection is open
 
@@ -52,7 +52,7 @@ async def admin(stack, sock):
 
 
 async def agent(stack, sock):
-    stack.callback(asyncio.create_task(serve_agent(sock, None, lambda: "draining", print)).cancel)
+    stack.callback(asyncio.create_task(Agent(None, lambda: "draining", print).serve(sock)).cancel)
 
 
 async def streams(stack, sock):

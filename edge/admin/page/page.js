@@ -8,7 +8,7 @@
  * body[data-partition] and #banner[data-state]: majority|minority|changing or empty, #banner[data-partition][data-mode],
  * #banner li[data-kind], #streams li[data-state=stuck|moved], #reroutes li[data-phase], #timeline .mode[data-mode][data-level], #timeline .mark[data-kind],
  * in the demo only: #match button[data-moment][aria-current], #match .story, #faults button[data-fault][aria-pressed],
- * #other-side, #silent, #audience li, #popular li, #services tr[data-service], #events li[data-kind][data-node], #purge and #override [role=status][data-outcome=waiting|done|failed],
+ * #way-in, #other-side, #silent, #audience li, #popular li, #services tr[data-service], #events li[data-kind][data-node], #purge and #override [role=status][data-outcome=waiting|done|failed],
  * #player video, #player[data-engine=native|hlsjs|dashjs|none][data-source=public|admin],
  * #player[data-nodes] (names, most recent first; hls.js only).
  */

@@ -17,7 +17,7 @@ export function drawSummary({ totals, members, viewers }) {
     places: places(viewers.places, viewers.trouble.reasons),
     capped: capped(viewers.capped),
   };
-  const { unknown, silent } = viewers;
+  const { unknown, silent, addresses = [] } = viewers;
   byId("other-side").hidden = !unknown;
   if (unknown) drawUnknown(byId("other-side"), unknown, otherSide(unknown));
   const problems = unknown ? ["Viewers beyond the partition: unknown"] : [];
@@ -25,6 +25,13 @@ export function drawSummary({ totals, members, viewers }) {
   if (silent) {
     drawUnknown(byId("silent"), silent, `They ${silent.text}.`);
     problems.push("Silent viewers: unknown");
+  }
+  byId("way-in").hidden = !addresses.length;
+  if (addresses.length) {
+    const [, text, next] = byId("way-in").children;
+    setText(text, ` ${addresses.map((address) => address.text).join(". ")}. `);
+    drawNextStep(next, addresses[0]);
+    problems.push("A zone address is dead");
   }
   for (const root of document.querySelectorAll("#summary [data-answer]")) {
     const known = answers[root.dataset.answer];

@@ -31,6 +31,7 @@ class _Visit:
     targets: dict[str, str] = field(default_factory=dict)  # of its video and audio playlists, by path
     timelines: dict[str, Timeline] = field(default_factory=dict)  # by path
     shows_progress: bool = True
+    has_parts: bool = False
 
     async def open(self, stream: str) -> None:
         """Find the playlists of a stream. An origin that is slow, unlike one that is down, may be starting it."""
@@ -57,6 +58,8 @@ class _Visit:
             self.state = StateAtOrigin.INCOMPLETE if answer is StreamFault.GONE else _state_of(answer)
             if isinstance(answer, MediaPlaylist | Mpd):
                 self.timelines[path] = timeline_of(answer)
+            if isinstance(answer, MediaPlaylist):
+                self.has_parts |= bool(answer.parts) or any(segment.parts for segment in answer.segments)
 
     async def wait_for_progress(self, path: str) -> None:
         """Request a playlist until it has advanced, or should have."""
@@ -113,7 +116,7 @@ async def check_stream(own: OwnRequests, origin: Origin, stream: str, streams: S
             stream, "the MPD has no timeline, and the node cannot request its segments", False, origins
         )
     if used.state in (StateAtOrigin.LIVE, StateAtOrigin.FROZEN):
-        return StreamCheck(stream, "", True, origins)
+        return StreamCheck(stream, "", True, origins, used.has_parts)
     return StreamCheck(stream, f"{used.name} {MEANINGS[used.state]}", None, origins)
 
 

@@ -131,6 +131,29 @@ def check_bitrate(peak: int, view: ClusterView) -> BitrateCheck:
     return BitrateCheck(kbps, text)
 
 
+def describe_balancers(event: ScheduledEvent, view: ClusterView, capacity: ClusterCapacity) -> list[str]:
+    """For each zone address, what its balancers carry at an event's peak. Each IP address is an active balancer.
+
+    Nodes cannot measure a balancer before it is full, so these are figures to compare with its machine.
+    """
+    shares = zone_shares(event, capacity)
+    lines = {}
+    for node in view.nodes:
+        zone = node.member.zone
+        if node.member.zone_url and node.takes_viewers and (active := node.way_in.addresses):
+            viewers = shares.get(zone, 0.0) * event.peak
+            each = f"{_abbreviate(math.ceil(viewers / active))} viewers"
+            after_loss = _abbreviate(
+                math.ceil(viewers * min(active, 2) / active)
+            )  # one successor takes an address
+            lines[zone] = f"{zone}: 1 active balancer carries {each}"
+            if active > 1:
+                lines[zone] = (
+                    f"{zone}: {active} active balancers carry {each} each, and one {after_loss} if another is lost"
+                )
+    return sorted(lines.values())
+
+
 def check_zones(
     events: Iterable[ScheduledEvent], capacity: ClusterCapacity, scale_up_minutes: float, safe_load: float
 ) -> dict[str, CapacityCheck]:

@@ -48,6 +48,7 @@ class StreamCheck(Struct, frozen=True):
     reason: str = ""  # why `noticed` is not True
     noticed: bool | None = None  # whether nodes would notice a dead encoder; None if unknown
     origins: tuple[AtOrigin, ...] = ()  # the one in use, then its backups
+    is_low_latency: bool = False  # it is HLS with parts
 
 
 class StreamChecks(Struct, frozen=True):

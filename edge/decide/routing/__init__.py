@@ -18,7 +18,8 @@ Read the files in this order:
 3. `sessions`: where a session begins, or why it is refused. It also uses `zone_address` and other `cdns`.
 4. `shards` and `steering`: the order of nodes for players that can change their node while they play.
 5. `zone_choice`: the zone that DNS answers with.
-6. `reroutes` and `reroute_planner`: how viewers leave a bad network path, and return.
+6. `way_in`: when a zone address is dead, so that all of these avoid it.
+7. `reroutes` and `reroute_planner`: how viewers leave a bad network path, and return.
 
 `edge.public.routing` answers viewers with these decisions, and `edge.node.routing` keeps their inputs current.
 """

@@ -110,4 +110,6 @@ def _why_unavailable(node: NodeView) -> str:
         return "has capacity 0"
     if node.quarantined:
         return "quarantined"
+    if node.is_shut_out:
+        return "its zone address is dead"
     return "" if node.takes_viewers else "draining or unhealthy"

@@ -351,7 +351,7 @@ class SteeringTable:
         if node.member.status is not Status.ALIVE:
             return f"is {node.member.status.name.lower()}"
         if not node.takes_viewers:
-            return "is draining or unhealthy"
+            return "is dead" if node.is_shut_out else "is draining or unhealthy"
         if is_last_resort(node):
             return f"is a last resort ({last_resort_reason(node)})"
         zone = self._zones[node.member.zone]

@@ -11,7 +11,7 @@ viewers whom their nearest tier has not taken.
 """
 
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 from zlib import crc32
@@ -129,9 +129,10 @@ def _is_for_viewers(node: NodeView) -> bool:
     return node.load.value.capacity > 0
 
 
-def zone_addresses(nodes: Iterable[NodeView]) -> tuple[str, ...]:
-    """The addresses at which viewers reach some nodes, sorted."""
-    return tuple(sorted({address for node in nodes for address in node.member.zone_ips}))
+def zone_addresses(nodes: Sequence[NodeView]) -> tuple[str, ...]:
+    """The addresses at which viewers reach some nodes, sorted. Dead ones are left out, unless all are dead."""
+    addresses = {address for node in nodes for address in node.member.zone_ips}
+    return tuple(sorted(addresses.difference(*(node.way_in.dead for node in nodes)) or addresses))
 
 
 class ZoneChoice:

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from edge.cache.base import NodeCache
 from edge.decide.overload.judge import Strain
 from edge.gossip import GossipNode
-from edge.model import Load
+from edge.model import Load, WayIn
 from edge.net.lag import LagMeter
 from edge.net.machine import cores_limit
 from edge.net.processor import ProcessorMeter, read_processes
@@ -43,6 +43,7 @@ class LoadPublisher:
     monsoon: MonsoonRunner
     pump: Callable[[], None]  # sends pending datagrams
     has_started: Callable[[], bool]  # False: it is too early for viewers
+    way_in: Callable[[], WayIn | None]
     draining: bool = False  # True: other nodes send no viewers here
     _processor: ProcessorMeter = field(default_factory=ProcessorMeter)
     _cores: float = field(default_factory=cores_limit)
@@ -82,6 +83,7 @@ class LoadPublisher:
             is_failing=self.monsoon.outages.is_failing(now),
             is_draining=self.draining or not self.has_started() or bool(self.front and self.front.trouble),
         )
+        load = replace(load, way_in=self.way_in())
         self.overload.warn_if_full()
         with_last_rates = replace(load, kbps=self._published.kbps, rps=self._published.rps)
         if with_last_rates != self._published or now >= self._published_at + _RATES_EVERY_S:
