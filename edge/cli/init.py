@@ -20,7 +20,6 @@ from edge.cli.init_cluster import init_cluster
 from edge.config import DnsConfig, Source, load
 from edge.config.cache import DEFAULT_ORIGIN
 from edge.config.dns import label_of
-from edge.hosts.keys import CLUSTER_KEY
 from edge.hosts.node_settings import DNS_PORT, GOSSIP_PORT, PUBLIC_PORT
 from edge.hosts.rendering import (
     NGINX_UNIT,
@@ -34,6 +33,7 @@ from edge.hosts.rendering import (
 )
 from edge.model import Address, ConfigError, is_ip_address
 from edge.net.key_files import create_key_file, lock_folder, new_gossip_key
+from edge.node.orders.key_handover import CLUSTER_KEY
 
 _LOOPBACK = "127.0.0.1"
 _NGINX_SETTINGS = Template("""\

@@ -7,8 +7,8 @@ import click
 
 from edge.config import DnsConfig
 from edge.hosts.description import KEYS_FOLDER, MONITORING_FOLDER, Cluster
-from edge.hosts.files import INSTALL, NODE
 from edge.hosts.folders import Change, Written, write_folders
+from edge.hosts.install_script import INSTALL, NODE, UNINSTALL
 from edge.hosts.keys import SIGNER
 from edge.hosts.node_settings import PUBLIC_PORT
 from edge.model import Address
@@ -23,15 +23,16 @@ def init_cluster(description: Path, out: Path) -> None:
 def _print_changes(written: Written, out: Path) -> None:
     cluster, changes, removed = written
     lines = {name: _describe(change) for name, change in changes.items()}
-    for name, services in removed.items():
-        forget = f", then `edge members forget {name}`" if NODE in services else ""
-        lines[name] = f"removed: after the others, {_stop(services)}{forget}, and delete its folder"
+    for name in removed:
+        lines[name] = f"removed: after the others, run `sudo {UNINSTALL.name}` there, and delete its folders"
     for name, line in lines.items():
         click.echo(f"{name:{max(map(len, lines))}}  {line}")
     if hosts := [
         name for name, change in changes.items() if change.has_changed and name != MONITORING_FOLDER
     ]:
-        click.echo("\nInstall the folders in this order. The script restarts and reloads what needs it:")
+        # A new node needs the join key of the others, and balancers need their nodes.
+        hosts.sort(key=lambda name: (name not in cluster.nodes, changes[name].is_new))
+        click.echo("\nInstall the folders in this order. Each host then works, or is as before:")
         click.echo(f"  for host in {' '.join(hosts)}; do")
         click.echo(f"    rsync -ac {shlex.quote(str(out))}/$host/ $host:edge-host/ &&")
         click.echo(f"      ssh -t $host sudo edge-host/{INSTALL} || break")
@@ -48,14 +49,8 @@ def _describe(change: Change) -> str:
         "restart edge and edge-nginx" if service == NODE else f"reload {service}"
         for service in change.restarts
     ]
-    if change.stops:
-        steps.append(_stop(change.stops))
+    steps += [f"remove {service}" for service in change.stops]
     return f"changed: {', '.join(steps) or 'no restart'}"
-
-
-def _stop(services: list[str]) -> str:
-    units = ["edge edge-nginx" if service == NODE else service for service in reversed(services)]
-    return f"run `systemctl disable --now {' '.join(units)}` there"
 
 
 def _print_addresses(cluster: Cluster, out: Path) -> None:
@@ -66,15 +61,17 @@ def _print_addresses(cluster: Cluster, out: Path) -> None:
     if cluster.signed and (signer := out / KEYS_FOLDER / SIGNER).exists():
         click.echo(f"Your login service signs that URL with {signer}")
     click.echo(f"Prometheus runs with --config.file={out / MONITORING_FOLDER / PROMETHEUS_FILE}")
+    click.echo("At the end, check the cluster on a node: sudo edge doctor")
 
 
 def _records(cluster: Cluster) -> list[str]:
     if cluster.name_servers:
         return DnsConfig(domain=cluster.domain, servers=tuple(cluster.name_servers.values())).delegation
     return [
-        f"{name}. IN {'AAAA' if ':' in zone.address else 'A'} {zone.address}"
+        f"{name}. IN {'AAAA' if zone.has_ipv6 else 'A'} {address}"
         for zone in cluster.zones
         for name in (cluster.domain, f"{zone.name}.{cluster.domain}")
+        for address in zone.addresses
     ]
 
 

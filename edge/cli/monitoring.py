@@ -36,14 +36,31 @@ _LOOPBACK = re.compile(r"127\.[0-9.]+|::1|localhost")
     is_flag=True,
     help="Also write a configuration for Prometheus, with the members that the node at --admin knows.",
 )
+@click.option(
+    "--alertmanager",
+    "alertmanagers",
+    metavar="URL",
+    multiple=True,
+    help="With --scrape: gets the alerts; repeatable.",
+)
 @connection_options
-def monitoring(directory: str, job: str, runbook_url: str | None, scrape: bool, admin: str) -> None:
+def monitoring(
+    directory: str,
+    job: str,
+    runbook_url: str | None,
+    *,
+    scrape: bool,
+    alertmanagers: tuple[str, ...],
+    admin: str,
+) -> None:
     """Write Prometheus alerts and Grafana dashboards.
 
     They are those of the Helm chart. Run it again after an update: it replaces its own files in DIRECTORY.
     """
     if not _JOB.fullmatch(job):
         raise ConfigError("--job", f"{job!r} is not the name of a job", "use letters, digits and ._/-")
+    if [files.check_alertmanager(url, "--alertmanager") for url in alertmanagers] and not scrape:
+        raise ConfigError("--alertmanager", "needs --scrape", "add that, or name it in your own Prometheus")
     folder = Path(directory).absolute()
     runbook_url = runbook_url or admin + files.RUNBOOK_PATH
     texts = {files.ALERTS_FILE: files.alert_rules(job, runbook_url)}
@@ -53,7 +70,9 @@ def monitoring(directory: str, job: str, runbook_url: str | None, scrape: bool, 
     step += str(folder / files.ALERTS_FILE)
     if scrape:
         urls = admin_urls(request(admin, "/v1/view"))
-        texts[files.PROMETHEUS_FILE] = files.prometheus_config(urls, job, token=read_token())
+        texts[files.PROMETHEUS_FILE] = files.prometheus_config(
+            urls, job, token=read_token(), alertmanagers=alertmanagers
+        )
         step = f"Start Prometheus: prometheus --config.file={folder / files.PROMETHEUS_FILE}"
     _write(folder, texts)
     click.echo(f"\nNext steps:\n1. {step}")

@@ -1,5 +1,6 @@
 """The configuration of an HAProxy that has a zone's address, and proxies to the zone's nodes."""
 
+import hashlib
 import re
 from collections.abc import Sequence
 from typing import NamedTuple
@@ -33,6 +34,7 @@ def haproxy_config(
     rewrite_host: bool = False,
     agent_port: int = AGENT_PORT,
     stats_bind: str = "",
+    metrics: tuple[Address, str] | None = None,
     user: str = "",
 ) -> str:
     """The text of haproxy.cfg, for HAProxy 2.6 or later.
@@ -48,7 +50,8 @@ def haproxy_config(
         rewrite_host: whether requests to a backup have the host of its URL, and not that of the viewer.
         agent_port: port of `public.agent_bind` on all nodes.
         stats_bind: host:port of /stats and /metrics; none by default.
-        user: user that HAProxy changes to, if root starts it.
+        metrics: a further address of /metrics, and the token that it needs.
+        user: user that HAProxy changes to, if root starts it. With `haproxy`, also the group and root of its package.
 
     Raises:
         ConfigError: a value is wrong. Names its flag of `edge failover-config haproxy`.
@@ -64,7 +67,7 @@ def haproxy_config(
     return render_template(
         "haproxy.cfg",
         nodes=_servers(nodes, "--node", cas, tls_name),
-        backups=_servers(backups, "--backup", cas, "", named_by_host=rewrite_host),
+        backups=_servers(backups, "--backup", cas, "", needs_name=rewrite_host),
         rewrite_host=rewrite_host,
         bind=_listen_address(bind, "--bind"),
         cert_file=cert_file and _quoted(cert_file, "--cert-file"),
@@ -72,12 +75,14 @@ def haproxy_config(
         ticket_socket=_quoted(ticket_keys + SOCKET_SUFFIX, "--ticket-keys"),
         agent_port=agent_port,
         stats_bind=stats_bind and _listen_address(stats_bind, "--stats-bind"),
+        metrics_bind=metrics and metrics[0],
+        authorization_hash=metrics and hashlib.sha256(f"Bearer {metrics[1]}".encode()).hexdigest().upper(),
         user=user,
     )
 
 
 def _servers(
-    urls: Sequence[str], flag: str, cas: str, tls_name: str, *, named_by_host: bool = False
+    urls: Sequence[str], flag: str, cas: str, tls_name: str, *, needs_name: bool = False
 ) -> list[_Server]:
     servers: dict[str, _Server] = {}
     for url in urls:
@@ -87,11 +92,11 @@ def _servers(
             raise ConfigError(flag, f"{url!r} is not the URL of a server", hint)
         has_tls = parts.scheme == "https"
         address = Address.parse(str(Address(parts.hostname, parts.port or (443 if has_tls else 80))), flag)
-        if named_by_host and is_ip_address(address.host):
+        if needs_name and is_ip_address(address.host):
             raise ConfigError(flag, f"{url!r} has no host name for --rewrite-host", "use the zone's name")
         without_interface = Address(address.host.partition("%")[0], address.port)
         host = str(without_interface).removesuffix(":443" if has_tls else ":80")
-        name = re.sub(r"[^a-z0-9.:-]", "_", host if named_by_host else f"{address.host}:{address.port}")
+        name = re.sub(r"[^a-z0-9.:-]", "_", f"{address.host}:{address.port}")
         if name in servers:
             raise ConfigError(flag, f"{address} is named twice", "name each server once")
         tls = _tls_options(address, flag, cas, tls_name) if has_tls else ""

@@ -40,8 +40,9 @@ def keepalived_config(
     tls: bool = False,
     first_router_id: int = FIRST_ROUTER_ID,
     user: str = "",
+    keeps_order: bool = False,
 ) -> str:
-    """The text of keepalived.conf for one host. The order of the lists does not matter.
+    """The text of keepalived.conf for one host.
 
     Args:
         hosts: fixed IP addresses of all hosts that share the floating addresses: nodes, or HAProxy hosts.
@@ -52,13 +53,16 @@ def keepalived_config(
         tls: whether that port has TLS.
         first_router_id: VRRP id of the lowest floating address; the others follow.
         user: user that runs the check; keepalived's default if empty.
+        keeps_order: whether ids and owners follow the order of `floating`. Then a further one changes no other.
 
     Raises:
         ConfigError: a value is wrong. Names its flag of `edge failover-config keepalived`.
     """
     own = parse_host_address(address, "--address")
-    fixed = _parse_all(hosts, "--host", own)
+    fixed = sorted(_parse_all(hosts, "--host", own), key=int)
     moving = _parse_all(floating, "--floating", own)
+    if not keeps_order:
+        moving.sort(key=int)
     _check_addresses(own, fixed, moving)
     if not _NAME.fullmatch(interface) or len(interface) > _INTERFACE_MAX:
         raise ConfigError("--interface", f"{interface!r} is not an interface", "`ip address` lists them")
@@ -118,7 +122,7 @@ def _parse_all(texts: Sequence[str], flag: str, own: IpAddress) -> list[IpAddres
         if address in found:
             raise ConfigError(flag, f"{address} is named twice", "name each address once")
         found.append(address)
-    return sorted(found, key=int)
+    return found
 
 
 def parse_host_address(text: str, flag: str) -> IpAddress:

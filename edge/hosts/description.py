@@ -15,6 +15,7 @@ from edge.config.load import suggestion
 from edge.config.values import convert
 from edge.failover.keepalived import parse_host_address
 from edge.model import Address, ConfigError
+from edge.monitoring import check_alertmanager
 
 KEYS_FOLDER = "keys"
 MONITORING_FOLDER = "monitoring"
@@ -25,6 +26,7 @@ _FIELDS = [
     "certificate",
     "certificate_key",
     "signed",
+    "alertmanagers",
     "zones",
     "settings",
     "overrides",
@@ -33,6 +35,7 @@ _ZONE_FIELDS = ["nodes", "balancers", "address", "interface", "networks"]
 _NAME = re.compile(r"[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?")  # also of a folder, and in DNS
 _RESERVED_NAME = re.compile(rf"{KEYS_FOLDER}|{MONITORING_FOLDER}|ns[0-9]")
 _NETWORK = re.compile(r"(\S+)(?: +([A-Za-z][A-Za-z0-9_-]{0,62}))?")
+_ACTIVE_MAX = 4  # as in `dns.zone_addresses`
 _HOSTS_EXAMPLE = '{ pune-1 = "10.0.0.1", pune-2 = "10.0.0.2" }'
 
 
@@ -53,14 +56,19 @@ class Zone:
     name: str
     nodes: dict[str, str]  # addresses by name
     balancers: dict[str, str]
-    address: str  # for viewers; empty without load balancers
-    interface: str  # of the load balancers, for that address
+    addresses: tuple[str, ...]  # for viewers; none without load balancers
+    interface: str  # of the load balancers, for these addresses
     networks: dict[str, str]  # of its viewers, each with its provider or ""
 
     @property
     def hosts(self) -> dict[str, str]:
         """The address of each host, nodes first."""
         return self.nodes | self.balancers
+
+    @property
+    def has_ipv6(self) -> bool:
+        """Whether its addresses are of that version."""
+        return any(":" in address for address in self.addresses)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,6 +82,7 @@ class Cluster:
     certificate: str
     certificate_key: str
     signed: tuple[str, ...]  # path prefixes
+    alertmanagers: tuple[str, ...]  # URLs
     settings: Settings
     overrides: dict[str, Settings]  # by zone or node
 
@@ -99,7 +108,7 @@ class Cluster:
 
     def url_of(self, zone: Zone) -> str:
         """The zone address of a zone with load balancers."""
-        host = f"{zone.name}.{self.domain}" if self.domain else zone.address
+        host = f"{zone.name}.{self.domain}" if self.domain else zone.addresses[0]
         return f"{self.scheme}://{Address(host, self.port)}".removesuffix(f":{self.port}")
 
 
@@ -120,6 +129,10 @@ def parse_cluster(document: dict[str, Any]) -> Cluster:
         certificate=_text(document.get("certificate", ""), "certificate"),
         certificate_key=_text(document.get("certificate_key", ""), "certificate_key"),
         signed=_texts(document.get("signed", []), "signed"),
+        alertmanagers=tuple(
+            check_alertmanager(url, "alertmanagers")
+            for url in _texts(document.get("alertmanagers", []), "alertmanagers")
+        ),
         settings=_settings(document.get("settings", {}), "settings"),
         overrides={name: _settings(table, f"overrides.{name}") for name, table in overrides.items()},
     )
@@ -154,10 +167,14 @@ def _zone(name: str, value: object) -> Zone:
     if not nodes:
         raise ConfigError(f"{key}.nodes", "is missing", f"write e.g. nodes = {_HOSTS_EXAMPLE}")
     balancers = _hosts(table.get("balancers", {}), f"{key}.balancers")
-    address = next(iter(balancers.values()), "")
-    if "address" in table:
-        address = _address(table["address"], f"{key}.address")
-    if len(balancers) > 1 and address in balancers.values():
+    addresses = tuple(
+        _address(text, f"{key}.address") for text in _texts(table.get("address", []), f"{key}.address")
+    )
+    addresses = addresses or tuple(balancers.values())[:1]
+    if len(addresses) > max(1, min(len(balancers), _ACTIVE_MAX)):
+        hint = f"name one for each balancer that is to be active, and at most {_ACTIVE_MAX}"
+        raise ConfigError(f"{key}.address", f"has {len(addresses)} addresses", hint)
+    if len(balancers) > 1 and not set(addresses).isdisjoint(balancers.values()):
         problem = "several load balancers need an address that can move between them"
         raise ConfigError(f"{key}.address", problem, "name one that no machine has")
     networks = _texts(table.get("networks", []), f"{key}.networks")
@@ -165,7 +182,7 @@ def _zone(name: str, value: object) -> Zone:
         name=name,
         nodes=nodes,
         balancers=balancers,
-        address=address,
+        addresses=addresses,
         interface=_text(table.get("interface", "eth0"), f"{key}.interface"),
         networks=dict(_network(network, f"{key}.networks") for network in networks),
     )
@@ -197,7 +214,10 @@ def _check_needs(cluster: Cluster) -> None:
         if getattr(cluster, key) and not getattr(cluster, needed):
             raise ConfigError(key, f"needs a {needed}", f'add {needed} = "..." beside it')
     for zone in cluster.zones:
-        if (cluster.domain or zone.address) and not zone.balancers:
+        if len(zone.addresses) > 1 and not cluster.domain:
+            hint = 'add domain = "..." at the top, so that one name leads to all of them'
+            raise ConfigError(f"zones.{zone.name}.address", "several addresses need a domain", hint)
+        if (cluster.domain or zone.addresses) and not zone.balancers:
             problem = f"is needed with {'a domain' if cluster.domain else 'an address'}"
             hint = f"name hosts for HAProxy, which may be nodes: balancers = {_HOSTS_EXAMPLE}"
             raise ConfigError(f"zones.{zone.name}.balancers", problem, hint)
@@ -214,8 +234,11 @@ def _check_unique(cluster: Cluster) -> None:
         for name, address in zone.balancers.items():
             if zone.nodes.get(name) != address:
                 uses += [(text, f"{key}.balancers.{name}") for text in (name, address)]
-        if zone.address and zone.address not in zone.balancers.values():
-            uses.append((zone.address, f"{key}.address"))
+        uses += [
+            (address, f"{key}.address")
+            for address in zone.addresses
+            if address not in zone.balancers.values()
+        ]
         uses += [(network, f"{key}.networks") for network in zone.networks]
     first: dict[str, str] = {}
     for text, key in uses:
@@ -225,6 +248,9 @@ def _check_unique(cluster: Cluster) -> None:
 
 def _check_fields(table: dict[str, Any], prefix: str, known: list[str], kind: str = "field") -> None:
     for name in table:
+        if name in ("services", "cdns") and name not in known:
+            hint = 'put it into a file beside this one, and set cache.services_file = "services.toml" in [settings]'
+            raise ConfigError(prefix + name, "does not belong into this file", hint)
         if name not in known:
             hint = (
                 "move it above the first line in [brackets]" if name in _FIELDS else suggestion(name, known)

@@ -9,12 +9,14 @@ import msgspec
 
 from edge.config.toml import KeyLines, read_toml
 from edge.hosts.description import KEYS_FOLDER, Cluster, parse_cluster
-from edge.hosts.files import INSTALL, MAIN_FILES, File, Files, cluster_files
+from edge.hosts.files import cluster_files
+from edge.hosts.install_script import INSTALL, MAIN_FILES, File, Files, essence
 from edge.hosts.keys import keys_of
 from edge.model import ConfigError
 from edge.net.key_files import create_key_file, lock_folder, replace_file
 from edge.net.text import printable
 from edge.net.text_files import read_text
+from edge.node.orders.key_handover import JOIN_KEY
 
 _UNREPORTED = ".unreported.json"  # in the output folder, until a run has ended: a `Change` for each folder
 
@@ -36,7 +38,7 @@ class Written(NamedTuple):
 
     cluster: Cluster
     changes: dict[str, Change]  # by folder
-    removed: dict[str, list[str]]  # hosts that the description no longer has, with their services
+    removed: list[str]  # hosts that the description no longer has
 
 
 def write_folders(description: Path, out: Path, report: Callable[[Written], None] = lambda _: None) -> None:
@@ -73,12 +75,8 @@ def write_folders(description: Path, out: Path, report: Callable[[Written], None
             replace_file(out / _UNREPORTED, msgspec.json.encode(changes))
             for name, files in folders.items():
                 _write_folder(out / name, files)
-            former = (
-                script.parent
-                for script in sorted(out.glob(f"*/{INSTALL}"))
-                if script.parent.name not in folders
-            )
-            removed = {folder.name: services for folder in former if (services := _services_in(folder))}
+            former = (script.parent.name for script in out.glob(f"*/{INSTALL}"))
+            removed = sorted(name for name in former if name not in folders)
             report(Written(cluster, changes, removed))
             (out / _UNREPORTED).unlink()
     except OSError as error:
@@ -100,7 +98,9 @@ def _with_lines(description: Path, text: str) -> Iterator[None]:
 def _write_keys(folder: Path, keys: dict[str, bytes]) -> None:
     folder.mkdir(mode=0o700, exist_ok=True)
     for name, key in keys.items():
-        if not (folder / name).exists():
+        if name == JOIN_KEY:
+            replace_file(folder / name, key)
+        elif not (folder / name).exists():
             create_key_file(str(folder / name), key, "DIRECTORY")
 
 
@@ -115,7 +115,12 @@ def _read_unreported(file: Path) -> dict[str, Change]:
 
 def _change_of(folder: Path, files: Files, earlier: Change) -> Change:
     """What `_write_folder` will change, together with an earlier change."""
-    changed = [file.service for path, file in files.items() if not _has(folder / path.relative_to("/"), file)]
+    targets = {folder / path.relative_to("/"): file for path, file in files.items()}
+    changed = [
+        "" if target.exists() and essence(target.read_bytes()) == essence(file.content) else file.service
+        for target, file in targets.items()
+        if not _has(target, file)
+    ]
     services = {*_services_in(folder), *earlier.stops}
     stops = [service for service, path in MAIN_FILES.items() if service in services and path not in files]
     restarts = sorted({*changed, *earlier.restarts} - {"", *stops})
@@ -130,8 +135,8 @@ def _write_folder(folder: Path, files: Files) -> None:
         if not _has(target, file):
             target.parent.mkdir(parents=True, exist_ok=True)
             replace_file(target, file.content)
-        if file.kind == "public":
-            target.chmod(0o755 if path.name == INSTALL else 0o644)
+        if file.kind in ("public", "program"):
+            target.chmod(0o755 if file.kind == "program" else 0o644)
     for path in set(MAIN_FILES.values()).difference(files):
         (folder / path.relative_to("/")).unlink(missing_ok=True)
 

@@ -11,11 +11,9 @@ from edge.hosts.description import KEYS_FOLDER, Cluster
 from edge.model import ConfigError
 from edge.net.key_files import new_gossip_key
 from edge.net.text_files import read_text
+from edge.node.orders.key_handover import ADMIN_TOKEN, CLUSTER_KEY, JOIN_KEY, PUBLIC_KEYS
 from edge.public.signing.keys import new_key, public_part
 
-CLUSTER_KEY = "cluster.key"
-ADMIN_TOKEN = "admin.token"  # noqa: S105  (a file)
-PUBLIC_KEYS = "keys.json"
 SIGNER = "signer.json"  # no host gets it
 
 
@@ -41,7 +39,18 @@ def keys_of(cluster: Cluster, out: Path) -> dict[str, bytes]:
         else:
             key = new_key("ES256")
             keys |= {SIGNER: _jwks(key), PUBLIC_KEYS: _jwks(public_part(key))}
-    return keys
+    return keys | {JOIN_KEY: _join_key(cluster, out)}
+
+
+def _join_key(cluster: Cluster, out: Path) -> bytes:
+    """The present one, unless a host has it that is no longer a node. That host must not get later keys."""
+    file = out / KEYS_FOLDER / JOIN_KEY
+    key = read_text(str(file), "DIRECTORY").encode() if file.exists() else b""
+    copies = (
+        copy for copy in out.glob(f"*/etc/edge/{JOIN_KEY}") if copy.parents[2].name not in cluster.nodes
+    )
+    is_spread = any(read_text(str(copy), "DIRECTORY").encode() == key for copy in copies)
+    return key if key and not is_spread else f"{new_gossip_key()}\n".encode()
 
 
 def read_certificate(cluster: Cluster, folder: Path) -> bytes:

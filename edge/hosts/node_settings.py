@@ -7,9 +7,9 @@ from pathlib import Path
 from edge.config import Config, Source, load
 from edge.failover.haproxy import AGENT_PORT
 from edge.hosts.description import Cluster, Setting, Settings, Zone, errors_at
-from edge.hosts.keys import ADMIN_TOKEN, CLUSTER_KEY, PUBLIC_KEYS
 from edge.hosts.rendering import SERVICE_STATE, toml_value
 from edge.model import Address, ConfigError
+from edge.node.orders.key_handover import ADMIN_TOKEN, CLUSTER_KEY, PUBLIC_KEYS
 
 FOLDER = Path("/etc/edge")
 PLACES = "places.txt"
@@ -17,7 +17,7 @@ GOSSIP_PORT = 7700
 ADMIN_PORT = 7701
 PUBLIC_PORT = 7780
 DNS_PORT = 53
-_SEEDS_PER_ZONE = 2  # so that a further node changes nothing for the others
+_SEEDS_PER_ZONE = 2
 _SEEDS_MAX = 64
 _RECOMMENDED = {"node.drain_s": 5}
 _HEAD = "# Written by `edge init`. Change the cluster's description, and not this file."
@@ -107,7 +107,7 @@ def _of_routing(cluster: Cluster, zone: Zone) -> Settings:
         dns = {
             "dns.domain": cluster.domain,
             "dns.servers": list(cluster.name_servers.values()),
-            "dns.zone_addresses": [zone.address],
+            "dns.zone_addresses": list(zone.addresses),
         }
         settings |= _from("name_servers", dns)
     return settings

@@ -3,6 +3,7 @@
 import json
 import math
 import shlex
+from collections.abc import Sequence
 from pathlib import Path
 from string import Template
 
@@ -21,13 +22,22 @@ def fill_sample(sample: str, **values: str) -> str:
 
 
 def unit_texts(
-    program: str, folder: Path, state: Path, *, nginx: bool, drain_s: float = 0.0
+    program: str,
+    folder: Path,
+    state: Path,
+    *,
+    nginx: bool,
+    drain_s: float = 0.0,
+    writable: Sequence[Path] = (),
 ) -> dict[str, str]:
-    """The systemd units of a node by their names. They run `program` with the settings in `folder`."""
+    """The systemd units of a node by their names. They run `program` with the settings in `folder`.
+
+    The node may also write to the folders in `writable`, if they exist.
+    """
     values = {
         "edge": program,
         "config": unit_path(folder / SETTINGS),
-        "directory": unit_path(folder),
+        "writable": " ".join([unit_path(folder), *(unit_path(f"-{path}") for path in writable)]),
         "state": unit_path(state),
         "stop_s": str(_STOP_S + math.ceil(2 * drain_s)),
         "sandbox": fill_sample("sandbox.conf").rstrip(),
@@ -35,7 +45,7 @@ def unit_texts(
     return {unit: fill_sample(unit, **values) for unit in ((UNIT, NGINX_UNIT) if nginx else (UNIT,))}
 
 
-def unit_path(path: Path) -> str:
+def unit_path(path: Path | str) -> str:
     """A path in a systemd unit, where % begins a specifier."""
     return shlex.quote(str(path)).replace("%", "%%")
 

@@ -65,8 +65,10 @@ class _Route(NamedTuple):
         return f"{_FAMILIES[self.header.family]} default route over {interface}"
 
 
-def tune_default_routes() -> Iterator[str]:
+def tune_default_routes(*, undo: bool = False) -> Iterator[str]:
     """Change each default route of this network namespace, and yield a line about it. Values that are set stay.
+
+    With `undo`, the values are removed that this would set.
 
     Raises:
         OSError: Linux refuses, e.g. without the capability NET_ADMIN.
@@ -78,7 +80,7 @@ def tune_default_routes() -> Iterator[str]:
         elif sum(other.key == route.key for other in routes) > 1:
             yield f"{route.name}: unchanged, because another one has the same metric"
         else:
-            yield f"{route.name}: {_tune(route)}"
+            yield f"{route.name}: {_untune(route) if undo else _tune(route)}"
 
 
 def _default_routes() -> Iterator[_Route]:
@@ -100,6 +102,13 @@ def _tune(route: _Route) -> str:
         _replace(route, metrics)
         return f"initial window {window}; no BBR, because the kernel lacks the module tcp_bbr"
     return f"initial window {window}, congestion control {algorithm[:-1].decode()}"
+
+
+def _untune(route: _Route) -> str:
+    metrics = decode_attributes(route.attributes.get(_RTA_METRICS, b""))
+    tuned = {_RTAX_INITCWND: _NUMBER.pack(INITIAL_WINDOW), _RTAX_CC_ALGO: b"bbr\0"}
+    _replace(route, {kind: value for kind, value in metrics.items() if value != tuned.get(kind)})
+    return "no longer tuned"
 
 
 def _replace(route: _Route, metrics: dict[int, bytes]) -> None:

@@ -189,7 +189,28 @@
     edge_tls_certificate_expiry_timestamp_seconds{pod="edge-1"}: 9999999x60 9999999x400
   alerts:
     EdgeCertificateExpires 29 50 100:
-      warning: A certificate of the public or the admin port expires in 6d 23h 40m 0s.
+      warning: A certificate of a zone address or of a node expires in 6d 23h 40m 0s.
+- name: the certificate at a zone address
+  interval: 1m
+  series:
+    edge_zone_certificate_expiry_timestamp_seconds: 606600x60 9999999x400
+  alerts:
+    EdgeCertificateExpires 29 50 100:
+      warning: A certificate of a zone address or of a node expires in 6d 23h 40m 0s.
+- name: a balancer of a cluster file
+  series:
+    up{job="edge-balancers",pod="lb-1",instance="lb-1"}: 1x7 0x12 1x19
+    up: 1x40
+  alerts:
+    EdgeBalancerDown 2.5 4 6:
+      warning job=edge-balancers pod=lb-1 instance=lb-1: Prometheus cannot scrape HAProxy on lb-1.
+- name: a dead zone address, of which all nodes know
+  series:
+    edge_zone_addresses_dead{zone="pune"}: 0x7 1x12 0x19
+    edge_zone_addresses_dead{zone="goa"}: 0x40
+  alerts:
+    EdgeZoneAddressDead 1 3 6:
+      critical zone=pune: No viewer gets in at an address of zone pune.
 - name: changed files that are wrong for 50 minutes, and a rejected key command
   interval: 1m
   series:
@@ -409,7 +430,7 @@
     EdgeAdminRefused 10 28 50:
       warning pod=edge-0: The admin port of edge-0 refuses 2 requests and connections per second.
     EdgeCertificateExpires 15 45:
-      warning: A certificate of the public or the admin port expires in 6d 23h 35m 0s.
+      warning: A certificate of a zone address or of a node expires in 6d 23h 35m 0s.
 - name: a normal match
   series:
     up: 1x360
@@ -461,6 +482,7 @@
     edge_signing_refused_total{reason="expired"}: 0+300x360
     edge_file_rejected{content="services"}: 0x110 1x1 0x247
     edge_tls_certificate_expiry_timestamp_seconds: 7776000x360
+    edge_zone_addresses_dead{zone="pune"}: '0x360'
     edge_nginx_up: 1x360
     edge_nginx_log_skipped_bytes_total: 0x120 500x240
     edge_nginx_log_lost_lines_total: '0x360'

@@ -1,6 +1,7 @@
 """`edge init --cluster` writes a folder for each host. tests/processes/test_match.py installs such folders."""
 
 import pkgutil
+import re
 import shutil
 import subprocess
 from datetime import timedelta
@@ -107,6 +108,7 @@ def test_each_secret_is_private_and_only_where_it_is_needed():
     for secret, folders in {
         "hosts/keys/signer.json": {"keys"},
         "hosts/keys/cluster.key": {"keys", "a-1", "a-2", "b-1"},
+        "hosts/keys/join.key": {"keys", "a-1", "a-2", "b-1"},
         "hosts/keys/admin.token": {"keys", "a-1", "a-2", "b-1"},
         "tls.key": {"lb-1", "lb-2", "b-1"},
     }.items():
@@ -156,9 +158,51 @@ def test_new_certificate_reloads_only_haproxy(authority):
 def test_what_is_removed_must_be_stopped():
     init()
     found = changes(FULL.replace(', a-2 = "10.0.0.2"', "").replace(', lb-2 = "10.0.0.51"', ""))
-    assert "`edge members forget a-2`" in found["a-2"]
-    assert "disable --now keepalived haproxy`" in found["lb-2"]
-    assert "disable --now keepalived`" in found["lb-1"]
+    assert "run `sudo edge-uninstall` there" in found["a-2"]
+    assert "run `sudo edge-uninstall` there" in found["lb-2"]
+    assert found["lb-1"] == "changed: reload haproxy, remove keepalived"
+
+
+def test_removed_node_cannot_get_later_keys():
+    init()
+    spread = Path("hosts/a-2/etc/edge/join.key").read_text()
+    text = FULL.replace(', a-2 = "10.0.0.2"', "")
+    assert changes(text)["a-1"] == "changed: no restart"
+    assert (
+        spread != Path("hosts/keys/join.key").read_text() == Path("hosts/a-1/etc/edge/join.key").read_text()
+    )
+    assert changes(text).keys() == {"a-2"}  # the key changes only once
+
+
+def test_further_node_restarts_no_other_and_comes_after_them():
+    init()
+    output = init(FULL.replace('nodes.b-1 = "10.0.1.1"', 'nodes = { b-0 = "10.0.1.9", b-1 = "10.0.1.1" }'))
+    assert "10.0.1.9:7700" in config_of("a-1").gossip.seeds
+    assert "restart edge" not in output
+    assert "for host in a-1 a-2 b-1 b-0 lb-1 lb-2; do" in output
+
+
+def test_each_active_balancer_has_an_address_and_a_further_one_moves_no_other():
+    def instances(host):
+        text = Path("hosts", host, "etc/keepalived/keepalived.conf").read_text()
+        return re.findall(
+            r"virtual_router_id (\d+)\s+priority (\d+).*?virtual_ipaddress {\s+(\S+)", text, re.DOTALL
+        )
+
+    init()
+    first = instances("lb-1")
+    text = FULL.replace('"203.0.113.10"', '["203.0.113.10", "203.0.113.5"]')
+    init(text)
+    assert instances("lb-1") == [*first, ("52", "200", "203.0.113.5")]
+    assert instances("lb-2") == [("51", "200", "203.0.113.10"), ("52", "250", "203.0.113.5")]
+    assert config_of("a-2").dns.zone_addresses == ("203.0.113.10", "203.0.113.5")
+    assert "a.cdn.test. IN A 203.0.113.5" in init(text.replace("name_servers", "# "))
+
+
+def test_node_may_write_where_its_settings_say():
+    init(FULL + 'cache.disk_path = "/srv/my cache"\nlog.access_path = "/data/100%/access.log"')
+    unit = Path("hosts/a-1/etc/systemd/system/edge.service").read_text()
+    assert "ReadWritePaths=/etc/edge '-/srv/my cache' -/data/100%%\n" in unit
 
 
 def test_lost_keys_are_not_replaced():
@@ -186,7 +230,7 @@ def test_named_files_go_to_the_nodes():
     init(FULL + 'cache.services_file = "my $services.toml"')
     path = config_of("a-1").cache.services_file
     assert Path(f"hosts/a-1{path}").read_text() == "# none"
-    assert f"copy_node '{path}'" in Path("hosts/a-1/install").read_text()
+    assert f"node '{path}'" in Path("hosts/a-1/install").read_text()
 
 
 @pytest.mark.parametrize(
@@ -217,6 +261,14 @@ def test_named_files_go_to_the_nodes():
             "12: zones.a.networks: '192.0.2.0/24 10.1.0.0/16' is not",
         ),
         ("192.0.2.0/24", "192.0.2.1/24", "12: zones.a.networks: '192.0.2.1/24' is not a network"),
+        (
+            '"203.0.113.10"',
+            '["1.1.1.1", "1.1.1.2", "1.1.1.3"]',
+            "11: zones.a.address: has 3 addresses; name one for",
+        ),
+        ('"203.0.113.10"', '["1.1.1.1", "10.0.0.51"]', "11: zones.a.address: several load balancers need"),
+        ("signed =", 'alertmanagers = ["10.0.0.5:9093"]\nsigned =', "6: alertmanagers: is not a URL"),
+        ("[settings]", "[[services]]", "20: services: does not belong into this file; put it into a file"),
         ("balancers.b-1", "# ", "16: zones.b.balancers: is needed with a domain"),
         ("10.0.1.1", "10.0.0.1", "17: zones.b.nodes.b-1: 10.0.0.1 is used by zones.a.nodes.a-1"),
         ("[settings]", 'signed = "/vod/"', "20: zones.b.signed: no such field; move it above"),
@@ -244,7 +296,7 @@ def test_flags_of_one_node_are_refused():
 @pytest.mark.integration
 @needs("haproxy", "promtool")
 def test_haproxy_and_prometheus_accept_their_files():
-    init()
+    init('alertmanagers = ["https://alerts.test/main", "http://10.0.0.5:9093"]\n' + FULL)
     file = Path("hosts/lb-1/etc/haproxy/haproxy.cfg")
     file.write_text(file.read_text().replace("/etc/", "hosts/lb-1/etc/"))
     subprocess.run(["haproxy", "-c", "-f", file], check=True)

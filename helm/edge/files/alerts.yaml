@@ -40,6 +40,22 @@ groups:
         annotations:
           summary: Prometheus cannot scrape {{ $labels.pod }}.
           runbook_url: http://127.0.0.1:7701/runbooks/EdgeNodeDown
+      # Viewers who were there have lost their way in. They fall silent, so no other alert counts them.
+      - alert: EdgeZoneAddressDead
+        expr: max by (namespace, job, zone) (edge_zone_addresses_dead{job="edge"}) > 0
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          summary: No viewer gets in at an address of zone {{ $labels.zone }}.
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeZoneAddressDead
+      # Only the Prometheus of a cluster file has this job.
+      - alert: EdgeBalancerDown
+        expr: up{job="edge-balancers"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Prometheus cannot scrape HAProxy on {{ $labels.instance }}.
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeBalancerDown
       - alert: EdgeMemberUnreachable
         expr: >-
           max by (namespace, job) (edge_members{job="edge",status="unreachable"}) > 0
@@ -133,12 +149,12 @@ groups:
           runbook_url: http://127.0.0.1:7701/runbooks/EdgeStreamMoved
       - alert: EdgeCertificateExpires
         expr: >-
-          min by (namespace, job) ({__name__=~"edge_(tls|admin)_certificate_expiry_timestamp_seconds",job="edge"})
+          min by (namespace, job) ({__name__=~"edge_(tls|admin|zone)_certificate_expiry_timestamp_seconds",job="edge"})
           - time() < 604800
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: A certificate of the public or the admin port expires in {{ $value | humanizeDuration }}.
+          summary: A certificate of a zone address or of a node expires in {{ $value | humanizeDuration }}.
           runbook_url: http://127.0.0.1:7701/runbooks/EdgeCertificateExpires
       - alert: EdgeCertificateUnreadable
         expr: max without (content) (edge_file_rejected{content="tls",job="edge"}) == 1

@@ -5,9 +5,10 @@ from pathlib import Path
 
 from edge.hosts.description import parse_cluster
 from edge.hosts.files import cluster_files
-from edge.hosts.keys import ADMIN_TOKEN, keys_of
+from edge.hosts.keys import keys_of
 from edge.hosts.node_settings import FOLDER
 from edge.hosts.rendering import SERVICE_STATE, SETTINGS, toml_value
+from edge.node.orders.key_handover import ADMIN_TOKEN
 from loadtest.checks.comparison.scenarios import Trouble
 from loadtest.checks.comparison.systems import System
 from loadtest.checks.comparison.topology import Zone, read_ladder, url_of, zone_kbps, zone_url

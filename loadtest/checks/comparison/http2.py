@@ -41,16 +41,24 @@ backend {host}
     # Only requests with the same server name share a connection. The certificate cannot have these names.
     default-server ssl sni var(txn.viewer) verify none no-ssl-reuse
     default-server pool-purge-delay 1h pool-low-conn 4000  # idle connections stay open
-    server zone {host}{options} alpn h2 proto h2
+    balance hash var(txn.viewer)
 """
-_BY_NAME = ":443 resolvers default resolve-prefer ipv4"
+_SERVER = "    server zone-{number} {host}{options} alpn h2 proto h2\n"
+_BY_NAME = ":443 resolvers default resolve-prefer ipv4 resolve-opts allow-dup-ip resolve-net {address}"
 
 
-def proxy_config(socket: Path, *, names: Sequence[str] = ()) -> str:
+def proxy_config(socket: Path, names: Sequence[str] = (), preferred: Sequence[str] = ()) -> str:
     """The configuration of that HAProxy, which listens at a Unix socket. Each viewer has their own address.
 
     With `names`, it connects to these hosts in place of the comparison's zones, and follows their changes in DNS.
+    Viewers are then spread over the `preferred` addresses, as far as DNS has them.
     """
     addresses = [f"{host.address}:{PUBLIC_PORT}" for host in BALANCERS]
-    zones = (_ZONE.format(host=host, options=_BY_NAME if names else "") for host in names or addresses)
-    return _PROXY.format(socket=socket, header=VIEWER_HEADER) + "".join(zones)
+    options = [_BY_NAME.format(address=address) for address in preferred] if names else [""]
+    text = _PROXY.format(socket=socket, header=VIEWER_HEADER)
+    for host in names or addresses:
+        servers = (
+            _SERVER.format(number=number, host=host, options=one) for number, one in enumerate(options)
+        )
+        text += _ZONE.format(host=host) + "".join(servers)
+    return text

@@ -52,6 +52,7 @@ class _Session:
     task: asyncio.Task[None]
     city: City
     player: str
+    is_excused: bool
     seen_at: float = 0.0  # while it played
     stalls: int = 0
     stalled_s: float = 0.0
@@ -68,6 +69,7 @@ class Audience:
         self._record = record
         self._rng = rng
         self._watching: list[_Session] = []
+        self._excused_city: tuple[City | None, float] = (None, 0.0)  # and until when its new viewers are
 
     @property
     def share_away(self) -> float:
@@ -79,6 +81,16 @@ class Audience:
             if session.viewer.host in names and session.viewer.host != session.city.zone_name
         ]
         return len(away) / max(1, len(self._watching))
+
+    def hosts_of(self, city: City) -> set[str]:
+        """From where the viewers of a city play."""
+        return {session.viewer.host for session in self._watching if session.city == city}
+
+    def excuse(self, city: City, for_s: float) -> None:
+        """Accept trouble of the viewers who are at a city's zone now, and of those who come from there for a time."""
+        self._excused_city = (city, time.monotonic() + for_s)
+        for session in self._watching:
+            session.is_excused |= city == session.city or city.zone_name == session.viewer.host
 
     async def watch(self, peak: int, length_s: float) -> None:
         """Run until this is cancelled; the final takes `length_s`."""
@@ -122,7 +134,8 @@ class Audience:
         now = time.monotonic()
         viewer = Viewer(profile, counts, None, random.Random(self._rng.random()), now)
         task = group.create_task(viewer.watch(now + self._rng.uniform(*_SESSION_S)))
-        return _Session(viewer, counts, task, city, player)
+        excused, until = self._excused_city
+        return _Session(viewer, counts, task, city, player, city == excused and now < until)
 
     def _observe(self, session: _Session) -> None:
         now = time.monotonic()
@@ -141,4 +154,5 @@ class Audience:
 
     def _add_problem(self, session: _Session, text: str) -> None:
         session.counts.log(f"{text} at {session.viewer.host}, after {session.viewer.segments} segments")
-        self._record.add_problem(f"simulated {session.player} in {session.city.name} {text}")
+        note = self._record.add_note if session.is_excused else self._record.add_problem
+        note(f"simulated {session.player} in {session.city.name} {text}")

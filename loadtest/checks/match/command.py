@@ -84,7 +84,7 @@ def _print_result(result: Result) -> None:
         "stalled",
         "cores busy",
         "steal time",
-        "alerts and problems",
+        "alerts, notes and problems",
         box=SIMPLE,
     )
     for period in result.periods:
@@ -102,6 +102,7 @@ def _print_result(result: Result) -> None:
 
 def _row(period: Period) -> list[str | Text]:
     notes = [Text(alert) for alert in sorted(period.alerts)]
+    notes += [Text(f"{count} x {note}" if count > 1 else note) for note, count in period.notes.items()]
     notes += [Text(f"{count} x {problem}", "red") for problem, count in period.problems.items()]
     return [
         f"{period.at_s / 60:.1f}",

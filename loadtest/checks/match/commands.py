@@ -38,6 +38,12 @@ async def run(*command: str | Path, name: str = "") -> str:
     return output.decode(errors="replace")
 
 
+def expect(holds: bool, problem: str) -> None:
+    """Raise StepError unless something holds."""
+    if not holds:
+        raise StepError(problem)
+
+
 async def retry(step: Callable[[], Awaitable[object]], every_s: float = 1.0) -> None:
     """Repeat a step until it raises no StepError, for up to four minutes."""
     deadline = time.monotonic() + _WAIT_S

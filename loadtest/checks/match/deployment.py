@@ -18,7 +18,6 @@ from edge.http_client import create_client
 from loadtest.checks.comparison.certificate import write_certificate
 from loadtest.checks.comparison.http2 import proxy_config
 from loadtest.checks.match.commands import StepError, retry, run
-from loadtest.checks.match.journal import INSTALLED
 from loadtest.checks.match.machine import SHARED, Machine
 from loadtest.checks.match.topology import (
     BALANCERS,
@@ -30,6 +29,7 @@ from loadtest.checks.match.topology import (
     NODES,
     ORIGINS,
     PROMETHEUS_PORT,
+    SPARE,
     City,
     lay_cables,
 )
@@ -38,7 +38,6 @@ from loadtest.load.nodes.network import Host, Network, run_network
 from loadtest.load.nodes.program import Program
 
 _EDGE = (sys.executable, "-m", "edge")
-_PIP = "/opt/edge/bin/python -m pip install --quiet --no-index --no-deps --force-reinstall"
 _NAMES = (CLUSTER.domain, *(city.zone_name for city in CITIES))
 _REQUEST = aiohttp.ClientTimeout(total=3)
 # As in the comparison: few large packets take less processor time in the delay lines.
@@ -86,7 +85,8 @@ class Deployment:
         self.description = folder / DESCRIPTION.name
         self.keys = folder / "hosts/keys"
         self.machines = {
-            host: Machine(host, network, folder, out / f"{host.name}.log") for host in (*NODES, *BALANCERS)
+            host: Machine(host, network, folder, out / f"{host.name}.log")
+            for host in (*NODES, *BALANCERS, SPARE)
         }
         self._stack = stack
         for machine in self.machines.values():
@@ -103,7 +103,8 @@ class Deployment:
         self.issue_certificate()
         await asyncio.gather(build_wheels(self.folder), self.init())
         await asyncio.gather(*map(self._set_up_host, self.machines))
-        await asyncio.gather(*map(self.install_folder, self.machines))
+        for hosts in (NODES, BALANCERS):
+            await asyncio.gather(*map(self.install_folder, hosts))
         config = f"--config.file={self.folder}/hosts/monitoring/edge-prometheus.yaml"
         self.start(MONITOR, "prometheus", "prometheus", config, f"--storage.tsdb.path={self.out}/prometheus")
         self.network.use_resolver(MONITOR._replace(address="127.0.0.1"))
@@ -119,23 +120,19 @@ class Deployment:
         return await run("env", f"--chdir={self.folder}", *_EDGE, *arguments)
 
     async def init(self) -> list[Host]:
-        """Write the folders; returns the hosts of which the command says that they have changed."""
-        lines = (await self.edge("init", "hosts", "--cluster", self.description.name)).splitlines()
-        return [
-            host
-            for host in self.machines
-            if any(line.split()[:2] == [host.name, "changed:"] for line in lines)
-        ]
+        """Write the folders; returns the hosts that the command says to install, in its order."""
+        output = await self.edge("init", "hosts", "--cluster", self.description.name)
+        by_name = {host.name: host for host in self.machines}
+        return [by_name[name] for name in output.partition("for host in ")[2].partition(";")[0].split()]
 
-    async def install_wheel(self, host: Host, version: str) -> None:
-        """Install a version, also below a node that runs."""
-        await self.machines[host].run(f"{_PIP} {SHARED}/{version}/*.whl")
-        await self.machines[host].ask(f"logger {INSTALLED}{version}")
+    async def forget_folder(self, host: Host) -> None:
+        """Delete the folder of a host that was removed."""
+        await asyncio.to_thread(shutil.rmtree, self.folder / "hosts" / host.name)
 
-    async def install_folder(self, host: Host) -> str:
+    async def install_folder(self, host: Host, flag: str = "") -> str:
         """Copy its folder to a host, and run the script in it; returns its output."""
         return await self.machines[host].run(
-            f"cp -aT {SHARED}/hosts/{host.name} edge-host && edge-host/install 2>&1"
+            f"cp -aT {SHARED}/hosts/{host.name} edge-host && edge-host/install {flag} 2>&1"
         )
 
     def start(self, host: Host, name: str, *command: str) -> Program:
@@ -174,7 +171,7 @@ class Deployment:
     async def _set_up_host(self, host: Host) -> None:
         await self.machines[host].boot()
         await self.machines[host].provision()
-        await self.install_wheel(host, CURRENT)
+        await self.machines[host].install_wheel(CURRENT)
 
     async def _connect_viewers(self, city: City) -> None:
         servers = "".join(f"  stub-addr: {address}\n" for address in CLUSTER.name_servers.values())
@@ -192,6 +189,8 @@ class Deployment:
                 )
             )
         proxy = self.folder / f"{city.name}.haproxy"
-        proxy.write_text(proxy_config(self.proxy_socket(city), names=_NAMES))
+        proxy.write_text(
+            proxy_config(self.proxy_socket(city), _NAMES, [host.address for host in CITIES[0].floating])
+        )
         self.start(city.viewers, "haproxy", "haproxy3", "-db", "-f", str(proxy))
         await retry(partial(run, "test", "-S", self.proxy_socket(city)))

@@ -35,10 +35,11 @@ async def check_normal(deployment: Deployment, audience: Audience) -> None:
         await _check_node(deployment, host)
     for city in CITIES:
         await _check_balancers(deployment, city)
+    await deployment.machines[NODES[0]].ask("edge doctor")
 
 
 async def observe(deployment: Deployment, record: Record, sampler: Sampler) -> None:
-    """Note alerts, memory and processor time, until this is cancelled. No incident justifies a page."""
+    """Note alerts, memory and processor time, until this is cancelled. Few incidents justify a page."""
     while True:
         before = read_ticks()
         await asyncio.sleep(_SAMPLE_EVERY_S)
@@ -53,7 +54,7 @@ async def observe(deployment: Deployment, record: Record, sampler: Sampler) -> N
             continue
         for labels in alerts:
             record.period.alerts.add(labels["alertname"])
-            if labels["severity"] == "critical":
+            if labels["severity"] == "critical" and labels["alertname"] not in record.period.due_pages:
                 record.add_problem(f"{labels['alertname']} pages the operator")
 
 
@@ -79,9 +80,10 @@ async def _check_node(deployment: Deployment, host: Host) -> None:
 async def _check_balancers(deployment: Deployment, city: City) -> None:
     for host in city.balancers:
         machine = deployment.machines[host]
-        has_address = bool(await machine.ask(f"ip address show to {city.floating.address}"))
-        if has_address != (host == city.balancers[0]):
-            raise StepError(f"{host.name} {'has' if has_address else 'lacks'} the zone's address")
+        for floating, owner in zip(city.floating, city.balancers, strict=False):
+            has_address = bool(await machine.ask(f"ip address show to {floating.address}"))
+            if has_address != (host == owner):
+                raise StepError(f"{host.name} {'has' if has_address else 'lacks'} {floating.address}")
         statistics = await machine.ask("curl --silent --show-error --max-time 3 '127.0.0.1:8404/stats;csv'")
         for row in csv.DictReader(statistics.splitlines()):
             if row["check_status"] and row["status"] != "UP":

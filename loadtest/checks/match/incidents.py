@@ -3,42 +3,17 @@
 import asyncio
 import json
 import time
-from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import NamedTuple
 
 from edge.demo.origin.server import FAULT_MAX_S
-from loadtest.checks.match.audience import Audience
-from loadtest.checks.match.browser import Browser
+from loadtest.checks.match import installs, ways_in
 from loadtest.checks.match.commands import StepError, retry
 from loadtest.checks.match.deployment import Deployment
 from loadtest.checks.match.machine import SHARED, Machine
-from loadtest.checks.match.topology import CITIES, NODES, ORIGINS, City
+from loadtest.checks.match.scene import Incident, Scene
+from loadtest.checks.match.topology import CITIES, NODES, ORIGINS
 from loadtest.checks.match.wheels import CURRENT, RELEASED
-from loadtest.load.nodes.network import Host, Hosts
-
-
-class Scene(NamedTuple):
-    """What an incident acts on."""
-
-    deployment: Deployment
-    audience: Audience
-    browser: Browser
-    city: City
-    host: Host  # a node of that city
-    lasts_s: float  # until a fault is repaired
-
-    @property
-    def node(self) -> Machine:
-        """The machine of `host`."""
-        return self.deployment.machines[self.host]
-
-
-class Incident(NamedTuple):
-    """A fault or a procedure. `run` returns after the repair, or raises StepError."""
-
-    title: str  # with {node} and {city}
-    run: Callable[[Scene], Awaitable[None]]
+from loadtest.load.nodes.network import Hosts
 
 
 async def _node_power(scene: Scene) -> None:
@@ -129,8 +104,8 @@ async def _apply_description(deployment: Deployment) -> None:
 
 async def _install(version: str, scene: Scene) -> None:
     for host in NODES:
-        await scene.deployment.install_wheel(host, version)
-        await scene.deployment.install_folder(host)
+        await scene.deployment.machines[host].install_wheel(version)
+        await scene.deployment.install_folder(host, "" if version == CURRENT else "--force")
 
 
 async def _replace_cluster_key(scene: Scene) -> None:
@@ -162,14 +137,23 @@ async def _replace_signing_key(scene: Scene) -> None:
 async def _install_old_folder(scene: Scene, key_file: str) -> None:
     """Mistakes must change nothing: the folder of another host, and one with a former key."""
     await scene.node.run(f"! {SHARED}/hosts/{scene.city.balancers[0].name}/install 2>&1")
+    keys = await scene.node.ask(f"cat /etc/edge/{key_file}")
     output = await scene.deployment.install_folder(scene.host)
-    if f"kept /etc/edge/{key_file}" not in output or "restarting" in output:
+    if keys != await scene.node.ask(f"cat /etc/edge/{key_file}") or "restarting" in output:
         raise StepError(f"the old folder has changed {scene.host.name}: {output}")
+
+
+async def _add_host_after_key_changes(scene: Scene) -> None:
+    await _replace_cluster_key(scene)
+    await _replace_signing_key(scene)
+    await installs.add_and_remove_host(scene)
 
 
 INCIDENTS = {
     "node-power": Incident("{node} loses power", _node_power),
     "balancer-power": Incident("the load balancer of {city} loses power", _balancer_power),
+    "active-balancer": Incident("one of two active balancers loses power", ways_in.lose_active_balancer),
+    "dead-zone": Incident("HAProxy is dead on all hosts of a zone", ways_in.kill_zone_address),
     "node-crash": Incident("the node on {node} crashes", partial(_crash, "edge")),
     "nginx-crash": Incident("nginx on {node} crashes", partial(_crash, "edge-nginx")),
     "node-hang": Incident("the main process on {node} hangs", partial(_hang, "main")),
@@ -185,6 +169,13 @@ INCIDENTS = {
     "certificate": Incident("renew the certificate", _renew_certificate),
     "cluster-key": Incident("replace the cluster's key", _replace_cluster_key),
     "signing-key": Incident("replace the signing key", _replace_signing_key),
+    "refused-setting": Incident("{node} refuses a setting, and boots again", installs.refuse_setting),
+    "sandbox-setting": Incident("a setting of {node} fails only in the sandbox", installs.fail_in_sandbox),
+    "failed-start": Incident("{node} cannot start with a setting", installs.fail_to_start),
+    "wrong-origins": Incident("{node} gets origins with a typo", installs.mistype_origins),
+    "taken-port": Incident("ports are taken on {node} and on a balancer", installs.take_ports),
+    "new-host": Incident("add a host after both key changes", _add_host_after_key_changes),
+    "removed-host": Incident("add a host, and remove it", installs.add_and_remove_host),
     "settings": Incident("change a setting of all nodes", _change_settings),
     "rollback": Incident(f"roll back to {RELEASED}", partial(_install, RELEASED)),
     "upgrade": Incident(f"upgrade from {RELEASED}", partial(_install, CURRENT)),

@@ -12,7 +12,8 @@ import psutil
 
 from edge.model import ConfigError
 from loadtest.checks.match.commands import StepError, retry, run
-from loadtest.checks.match.topology import CITIES
+from loadtest.checks.match.journal import INSTALLED
+from loadtest.checks.match.topology import FLOATING
 from loadtest.checks.match.wheels import ROOT
 from loadtest.load.nodes.network import Host, Network
 from loadtest.load.nodes.program import Program
@@ -37,6 +38,16 @@ for unit in edge edge-nginx; do
     >/etc/systemd/system/$unit.service.d/small-caches.conf
 done
 """
+# Not the journal, nor the backups of passwd and the like.
+_SNAPSHOT = """
+find /etc /usr/local/sbin ! -name '*-' -printf '%p %u %m %l\\n'
+find /etc /usr/local/sbin ! -name '*-' -type f -exec md5sum {} +
+find /var/lib /var/cache /var/log /run /run/systemd/system /home -maxdepth 1 -name 'edge*'
+ip route show default
+sysctl net.ipv4.tcp_congestion_control
+for unit in edge edge-nginx haproxy keepalived; do echo $unit $(systemctl is-active $unit); done
+"""
+_PIP = "/opt/edge/bin/python -m pip install --quiet --no-index --no-deps --force-reinstall"
 _KILL_S = 10.0
 
 
@@ -71,14 +82,23 @@ class Machine:
         """Give it an empty virtual environment, HAProxy 3, and small caches."""
         await self.ask(_PROVISION.format(version=sysconfig.get_python_version()))
 
+    async def install_wheel(self, version: str) -> None:
+        """Install a version from the operator's folder, also below a node that runs."""
+        await self.run(f"{_PIP} {SHARED}/{version}/*.whl")
+        await self.ask(f"logger {INSTALLED}{version}")
+
+    async def snapshot(self) -> set[str]:
+        """Lines that describe its files, users, routes and services."""
+        return set((await self.ask(_SNAPSHOT)).splitlines())
+
     async def cut_power(self) -> None:
         """From now on it sends nothing, not even a reset. It forgets its connections and floating addresses."""
         self._network.set_cable(self.host, plugged=False)
         await asyncio.to_thread(self.destroy)
         prefix = self._network.command_prefix(self.host)
         await run(*prefix, "ss", "--kill", "--tcp")
-        for city in CITIES:
-            await run(*prefix, "ip", "address", "flush", "to", city.floating.address)
+        for floating in FLOATING:
+            await run(*prefix, "ip", "address", "flush", "to", floating.address)
 
     def destroy(self) -> None:
         """Kill all its processes."""

@@ -23,6 +23,8 @@ class Period:
     stolen_share: float = 0.0  # of the processors by a hypervisor, at most
     failed_requests: Counter[str] = field(default_factory=Counter)  # that players may get over
     alerts: set[str] = field(default_factory=set)
+    due_pages: set[str] = field(default_factory=set)  # critical alerts that this incident justifies
+    notes: Counter[str] = field(default_factory=Counter)  # figures, and what was excused
     problems: Counter[str] = field(default_factory=Counter)  # each fails the match
 
 
@@ -61,6 +63,10 @@ class Record:
         self._wall_offset_s += jump_s
         if abs(jump_s) > _JUMP_MAX_S:
             self.add_problem(f"this machine was paused, or its clock was set by {jump_s:+.0f} s")
+
+    def add_note(self, text: str) -> None:
+        """Note something that does not fail the match."""
+        self.period.notes[text] += 1
 
     def add_problem(self, text: str) -> None:
         """Note something that must not happen."""

@@ -14,10 +14,11 @@ from loadtest.checks.match.browser import Browser
 from loadtest.checks.match.commands import StepError, retry
 from loadtest.checks.match.deployment import Deployment, deploy
 from loadtest.checks.match.health import check_normal, observe
-from loadtest.checks.match.incidents import INCIDENTS, Scene
+from loadtest.checks.match.incidents import INCIDENTS
 from loadtest.checks.match.journal import count_tracebacks
 from loadtest.checks.match.plan import plan
 from loadtest.checks.match.record import Period, Record
+from loadtest.checks.match.scene import Scene
 from loadtest.checks.match.topology import NODES
 from loadtest.checks.soak.sampler import SAMPLES_FILE, Sampler
 from loadtest.checks.soak.verdict import Verdict, judge
@@ -99,7 +100,9 @@ async def _run_incidents(
         incident = INCIDENTS[step.name]
         period = record.begin(incident.title.format(node=step.host.name, city=step.city.name))
         try:
-            await incident.run(Scene(deployment, audience, browser, step.city, step.host, step.lasts_s))
+            await incident.run(
+                Scene(deployment, audience, browser, record, step.city, step.host, step.lasts_s)
+            )
             period.repaired_s = record.now_s - period.at_s
             await retry(partial(check_normal, deployment, audience), 2)
             period.normal_s = record.now_s - period.at_s - period.repaired_s

@@ -22,14 +22,14 @@ class City(NamedTuple):
     name: str
     nodes: Hosts
     balancers: Hosts
-    floating: Host
+    floating: Hosts  # the first balancer has the first address, and so on
     viewers: Host  # also has their resolver
     network: ipaddress.IPv4Network  # of the viewers
 
     @property
     def servers(self) -> Hosts:
         """All addresses in the data centre."""
-        return (*self.nodes, *self.balancers, self.floating)
+        return (*self.nodes, *self.balancers, *self.floating)
 
     @property
     def zone_name(self) -> str:
@@ -43,7 +43,8 @@ def _hosts(addresses: dict[str, str], zone: str = "") -> Hosts:
 
 def _city(zone: Zone) -> City:
     network = ipaddress.IPv4Network(next(iter(zone.networks)))
-    floating, viewers = _hosts({zone.name: zone.address, f"{zone.name}-viewers": str(network[1])})
+    floating = _hosts({f"{zone.name}-{number}": address for number, address in enumerate(zone.addresses)})
+    (viewers,) = _hosts({f"{zone.name}-viewers": str(network[1])})
     return City(
         zone.name,
         _hosts(zone.nodes, zone.name),
@@ -57,9 +58,11 @@ def _city(zone: Zone) -> City:
 CITIES = tuple(map(_city, CLUSTER.zones))
 NODES = tuple(host for city in CITIES for host in city.nodes)
 BALANCERS = tuple(host for city in CITIES for host in city.balancers)
+FLOATING = tuple(host for city in CITIES for host in city.floating)
 ORIGINS = _hosts({f"origin-{rank}": host_of(url) for rank, url in enumerate(CLUSTER.origins, 1)})
 (MONITOR,) = _hosts({"monitor": "10.77.250.3"})
-HOSTS = (*NODES, *BALANCERS, *ORIGINS, MONITOR, *(city.viewers for city in CITIES))
+(SPARE,) = _hosts({"pune-3": "10.77.2.3"}, "pune")  # it is not in the description
+HOSTS = (*NODES, *BALANCERS, SPARE, *ORIGINS, MONITOR, *(city.viewers for city in CITIES))
 
 
 def lay_cables(network: Network) -> None:
@@ -69,7 +72,7 @@ def lay_cables(network: Network) -> None:
         network.delay(near, far, rtt_ms / 2)
         network.delay(far, near, rtt_ms / 2)
 
-    network.join_segment((*NODES, *BALANCERS), tuple(city.floating for city in CITIES))
+    network.join_segment((*NODES, *BALANCERS, SPARE), FLOATING)
     set_round_trip(CITIES[0].servers, CITIES[1].servers, ZONE_RTT_MS)
     for city in CITIES:
         network.add_addresses(city.viewers, str(city.network))

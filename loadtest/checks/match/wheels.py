@@ -16,13 +16,11 @@ async def build_wheels(folder: Path) -> None:
     """Write one wheel into each of the subfolders `CURRENT` and `RELEASED`."""
     with tempfile.TemporaryDirectory() as released:
         await run("sh", "-ec", 'git -C "$0" archive "$1" | tar -xC "$2"', ROOT, _RELEASED_COMMIT, released)
-        for version, sources in ((CURRENT, ROOT), (RELEASED, released)):
-            build = [
-                sys.executable,
-                "-m",
-                "hatchling",
-                "build",
-                "--target=wheel",
-                f"--directory={folder / version}",
-            ]
-            await run("env", f"--chdir={sources}", *build)
+        await build_wheel(ROOT, folder / CURRENT)
+        await build_wheel(Path(released), folder / RELEASED)
+
+
+async def build_wheel(sources: Path, folder: Path) -> None:
+    """Write the wheel of a checkout into a folder."""
+    build = [sys.executable, "-m", "hatchling", "build", "--target=wheel", f"--directory={folder}"]
+    await run("env", f"--chdir={sources}", *build)
