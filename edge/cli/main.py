@@ -95,7 +95,9 @@ class Commands(click.Group):
         try:
             super().invoke(ctx)
         except ConfigError as error:
-            click.echo(f"edge: {printable(str(error))}", err=True)
+            from edge.net.logs import with_priority  # noqa: PLC0415  (commands start sooner without it)
+
+            click.echo(with_priority(f"edge: {printable(str(error))}", "ERROR"), err=True)
             sys.exit(USAGE_ERROR)
         except OSError as error:
             if error.errno != errno.ENOSPC:

@@ -13,6 +13,7 @@ from edge.config import Config
 from edge.config.sizing import capacity_warning
 from edge.model import ConfigError
 from edge.net.key_files import write_output
+from edge.net.logs import with_priority
 from edge.net.machine import read_machine
 from edge.net.sockets import has_ipv6
 from edge.nginx import launch
@@ -78,7 +79,7 @@ def _configuration(config: Config, version: str) -> str:
 
 
 def _warn(warning: str) -> None:
-    click.echo(f"warning: {warning}", err=True)
+    click.echo(with_priority(f"warning: {warning}", "WARNING"), err=True)
 
 
 def _check_user(user: str) -> None:
