@@ -69,7 +69,7 @@ def read_local_token(path: str) -> str:
         raise ConfigError(SETTINGS_FILE, problem, "correct admin.token_file, or use --token-file") from None
 
 
-def refuse_root(file: str | None) -> None:
+def refuse_root(file: str | None, instead: str = "systemctl") -> None:
     """Settings name programs to run and files to write, so root must not run with those of the service.
 
     Raises:
@@ -77,7 +77,7 @@ def refuse_root(file: str | None) -> None:
     """
     if file and (owner := _other_owner(file)) and owner.pw_name == SERVICE_USER:
         problem = f"the user {SERVICE_USER} can change {file}, so root must not run with it"
-        raise ConfigError("--config", problem, f"use systemctl, or sudo -u {SERVICE_USER}")
+        raise ConfigError("--config", problem, f"use {instead}, or sudo -u {SERVICE_USER}")
 
 
 def _other_owner(file: str) -> pwd.struct_passwd | None:

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import click
 
+from edge.cli import local_node
 from edge.cli.examples import examples
-from edge.cli.local_node import refuse_root
 from edge.cli.settings import load_settings, settings_options
 from edge.config import Config
 from edge.config.sizing import capacity_warning
@@ -31,9 +31,11 @@ def nginx(file: str | None, reload: bool, **flags: str | None) -> None:
 
     Uses the settings of `edge run`: give both commands the same flags, variables and file. Reloads nginx when services,
     keys or the certificate change, and sends viewers to another node while this one hangs. After SIGTERM it serves for
-    node.drain_s, as the node does.
+    node.drain_s, as the node does. Without a file and a folder, --reload uses /etc/edge/edge.toml.
     """
-    refuse_root(file)
+    if reload and not (file or flags["nginx__folder"] or os.environ.get("EDGE_NGINX_FOLDER")):
+        file = local_node.SETTINGS_FILE
+    local_node.refuse_root(file, "systemctl reload edge-nginx" if reload else "systemctl")
     config = load_settings(file, flags)
     if config.cache.backend != "nginx":
         hint = "set it to nginx, also for `edge run`, and set nginx.folder"

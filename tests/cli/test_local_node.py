@@ -109,3 +109,23 @@ async def test_root_does_not_run_with_the_settings_of_the_service(folder_of_the_
     (file := folder_of_the_service / "edge.toml").write_text("[gossip]\nfanout = 0\n")
     result = await run_edge(command, f"--config={file}")
     assert (result.exit_code, "root must not run with it" in result.output) == (2, True)
+
+
+@pytest.mark.integration
+@pytest.mark.skipif(os.geteuid() != 0, reason="needs root")
+async def test_root_is_told_how_to_reload_nginx(folder_of_the_service):
+    (folder_of_the_service / "edge.toml").write_text("[gossip]\nfanout = 0\n")
+    result = await run_edge("nginx", "--reload")
+    assert result.exit_code == 2
+    assert "root must not run with it; use systemctl reload edge-nginx" in result.output
+
+
+async def test_reload_of_nginx_uses_the_settings_unless_a_folder_is_given(settings, tmp_path, monkeypatch):
+    monkeypatch.setattr("edge.nginx.launch.nginx_version", lambda: "nginx version: nginx/1.26.0")
+    monkeypatch.setenv("EDGE_NGINX_USER", "root")
+    settings.write_text(f'[cache]\nbackend = "nginx"\n[nginx]\nfolder = "{tmp_path}/nginx"\n')
+    assert f"no `edge nginx` uses {tmp_path}/nginx" in (await run_edge("nginx", "--reload")).output
+    without_the_file = "cache.backend: is embedded"
+    assert without_the_file in (await run_edge("nginx", "--reload", f"--nginx-folder={tmp_path}")).output
+    monkeypatch.setenv("EDGE_NGINX_FOLDER", str(tmp_path))
+    assert without_the_file in (await run_edge("nginx", "--reload")).output
