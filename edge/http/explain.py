@@ -3,7 +3,7 @@
 from edge.http.request import Request, has_credentials
 from edge.http.response import StoredResponse
 
-EXPLAIN = "Edge-Explain"  # in a request, with any value
+EXPLAIN = "Edge-Explain"  # in a request, with any value; it also keeps a session out of another CDN's share
 NOT_STORED = "Edge-Not-Stored"  # in its response
 BY_NGINX = "nginx_"  # before the reasons of `edge_nginx_answers_passed_total`
 

@@ -48,16 +48,20 @@ class Sessions:
         target = without_directives(request.key.target)
         if start.ladder:
             self.overload.ladders.learn(target, start.ladder)
+        has_share = self.routes.shares_viewers
         found: Admission | Response = Admission()
         if request.method == "GET":
             is_new = not self.is_watching(request)
             admit = self._admit_routed if request.is_routed else self._admit_direct
             found = admit(request, start, is_new=is_new)
+            if has_share and not (is_reload(request) or (request.relay and request.relay.is_watching)):
+                found.lease = None  # a worker would give it to new viewers, who may belong to another CDN
             if start.is_shared and (is_new or not start.is_reloaded):
                 self._count_start(request, target, found.lease)
             if is_new and start.range_kbps and isinstance(found, Admission):
                 self._count_renditions(request, target, start.range_kbps, found.lease)
         if isinstance(found, Admission):
+            found.is_personal = has_share
             if start.ladder:
                 found.listed_kbps = self.enforcer.listed_kbps(request)
             if start.is_steerable and not found.steering:
@@ -97,24 +101,20 @@ class Sessions:
 
     def _admit_direct(self, request: Request, start: SessionStart, *, is_new: bool) -> Admission | Response:
         """For a playlist that is requested from this node, which keeps the viewer if it has room."""
-        result: Admission | Response
         match found := self.routes.begin(request, self._session(request, Way.DIRECT, is_new=is_new)):
             case Here(Reason.ROOM, followers_max):
                 self._count_viewer(request)
-                result = Admission(Lease(viewers_max=followers_max, starts_session=True))
+                return Admission(Lease(viewers_max=followers_max, starts_session=True))
             case Here(reason):
                 if reason is Reason.RUNNING and not request.relay:  # otherwise a worker counts them
                     self._count_viewer(request)
-                result = Admission(Lease())
+                return Admission(Lease())
             case AtZone(node):
-                result = Admission(self.routes.lease_for(node))
+                return Admission(self.routes.lease_for(node))
             case AtNode(answer):
-                result = self._start_before_move(request, start, answer) or self._redirect(request, answer)
+                return self._start_before_move(request, start, answer) or self._redirect(request, answer)
             case _:
                 return self._not_at_a_node(found)
-        if is_new and self.routes.shares_viewers:  # the next viewer may belong to another CDN
-            result.lease = None
-        return result
 
     def _admit_routed(self, request: Request, start: SessionStart, *, is_new: bool) -> Admission | Response:
         """For a playlist at `/v1/route/<path>`, where routing chooses the node."""
@@ -190,11 +190,9 @@ class Sessions:
         return me is not None and zone != me.member.zone and table.has_nodes(zone)
 
     def _not_at_a_node(self, found: CdnAnswer | Refused) -> Response:
-        return (
-            text_response(302, "", found.headers)
-            if isinstance(found, CdnAnswer)
-            else self.routes.refuse(found)
-        )
+        if isinstance(found, Refused):
+            return self.routes.refuse(found)
+        return text_response(302, "", found.headers)
 
     def _redirect(self, request: Request, chosen: RouteAnswer) -> Response:
         """Away from this full node. The mark in the query keeps the next node from redirecting the viewer again."""

@@ -93,6 +93,7 @@ class Editor:
         stored = response.stored
         original = response.body
         node = "" if admission.steering else admission.node
+        response.is_personal |= admission.is_personal
         if stored and "Location" in response.headers:
             self._edit_location(request, response, token)
         if stored is None or not (form := stored.format) or not _is_editable(response):

@@ -93,6 +93,13 @@ def service(folder, *lines):
     return {"cache__services_file": str(file)}
 
 
+def all_at_another_cdn(folder):
+    """The settings of a node that sends all new sessions to a CDN, which does not answer."""
+    return service(
+        folder, "[[cdns]]", 'name = "present"', f'url = "{closed_url()}"', 'role = "share"', "percent = 100"
+    )
+
+
 async def ready(*nodes):
     """Wait until each node knows the load of all, and has used it for routing and steering."""
     await until(

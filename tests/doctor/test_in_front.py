@@ -2,7 +2,7 @@
 
 import pytest
 
-from doctor.streams import DASH, HLS, SITE, faults, findings, has, only_fault, service
+from doctor.streams import DASH, HLS, SITE, all_at_another_cdn, faults, findings, has, only_fault, service
 from edge.config import TOKEN_FIELD
 from edge.demo.reserved_ports import reserve_port
 from edge.public.signing.container import claim_for_prefix
@@ -88,5 +88,26 @@ async def test_nginx_as_the_cache(running, origin, recording, signer, http, tmp_
         assert has(fault, "nginx does not store", "/live/varied/v/0.m4s", "Vary")
         recording.media_headers = {"Set-Cookie": "lb=1"}
         assert has(await only_fault(f"{site.url}/live/cookie/main.m3u8?{token}"), "sets a cookie (lb)")
+    finally:
+        await site.stop_nginx()
+
+
+@needs("nginx")
+async def test_behind_nginx_only_the_doctor_avoids_the_share_of_a_cdn(
+    running, origin, recording, http, tmp_path
+):
+    recording.playlist_headers = {"Cache-Control": "max-age=600"}
+    site = Site(tmp_path / "shared", origin.url, http, **all_at_another_cdn(tmp_path))
+    await site.start_nginx(by_script=True)
+    try:
+        node = await site.start_node(running)
+        await until(lambda: backend(node).files.services.version == backend(node).status.services)
+        for entry in (HLS, DASH, f"/v1/route{HLS}", f"/v1/route?path={HLS}"):
+            lines = await findings(site.url + entry)
+            assert faults(lines) == []
+            assert has("\n".join(lines), "Played 2 renditions", "is a hit")
+            viewer = {"User-Agent": f"player of {entry}"}
+            async with http.get(site.url + entry, headers=viewer, allow_redirects=False) as response:
+                assert response.headers["Edge-Route"].startswith("present; "), entry
     finally:
         await site.stop_nginx()

@@ -4,7 +4,18 @@ import time
 
 import pytest
 
-from doctor.streams import DASH, HLS, SITE, faults, findings, has, only_fault, ready, service
+from doctor.streams import (
+    DASH,
+    HLS,
+    SITE,
+    all_at_another_cdn,
+    faults,
+    findings,
+    has,
+    only_fault,
+    ready,
+    service,
+)
 from edge.config import TOKEN_FIELD
 from edge.public.signing.container import claim_for_prefix
 from wait import until
@@ -53,6 +64,14 @@ async def test_url_alone_is_enough(running, streams, path, is_live, has_timeline
     assert has(
         "\n".join(lines), f"ok playback: Played {played}", "note cluster: The default admin port does not"
     )
+
+
+@pytest.mark.parametrize("entry", [HLS, DASH, f"/v1/route{HLS}", f"/v1/route?path={HLS}"])
+async def test_cluster_is_played_although_another_cdn_has_a_share(running, recording, tmp_path, entry):
+    node = await running.start("pune", **all_at_another_cdn(tmp_path))
+    lines = await findings(node.member.public + entry)
+    assert faults(lines) == []
+    assert has("\n".join(lines), "Played 2 renditions", "is a hit")
 
 
 @pytest.mark.parametrize("path", [HLS, DASH])

@@ -46,6 +46,7 @@ class Admission:
     node: str = ""  # that a viewer at `/v1/route/<path>` is to stay with, unless they are steered
     listed_kbps: int | None = None  # higher renditions are removed
     steering: SteeringPlan | None = None
+    is_personal: bool = False  # the next viewer may belong to another CDN, so nginx must not store an MPD
 
 
 Admit = Callable[[Request, SessionStart], Awaitable[Admission | Response]]  # see `Sessions.admit`

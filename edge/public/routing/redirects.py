@@ -41,6 +41,7 @@ from edge.decide.routing.sessions import (
 )
 from edge.decide.routing.steering import SteeringPolicy
 from edge.http.cors import CORS, EXPOSE_HEADERS
+from edge.http.explain import EXPLAIN
 from edge.http.node_urls import is_host_of
 from edge.http.observer import NO_OBSERVER, Observer
 from edge.http.request import Request
@@ -140,6 +141,8 @@ class Routes:
         Whether another CDN takes a viewer depends on their token and on the CDN's bound. So a CDN is asked only once
         the decision has fallen on it. It is asked for `target`, or else for the path and query of the request.
         """
+        if EXPLAIN in request.headers:  # `edge doctor` examines the cluster, if that has room
+            session = session._replace(cdns=session.cdns - {Need.SHARE})
         now = time.monotonic()
         node = self.this_node(now)
         start = where_to_begin(session, node, self.router, now)

@@ -8,6 +8,7 @@ from aiohttp.test_utils import TestServer
 
 from edge.config import MonsoonConfig
 from edge.decide.overload.policy import policy_for_level
+from edge.http.explain import EXPLAIN
 from wait import until
 
 MAIN = "/live/main.m3u8"
@@ -143,6 +144,22 @@ async def test_a_fixed_share_of_new_sessions_uses_the_cdn(running, ask, tmp_path
     statuses = [(await ask(pune, f"viewer-{number}"))[0] for number in range(60)]
     assert 15 < statuses.count(302) < 45
     assert statuses.count(200) + statuses.count(302) == 60
+
+
+@pytest.mark.parametrize("path", [MAIN, f"/v1/route{MAIN}", f"/v1/route?path={MAIN}"])
+@pytest.mark.parametrize("role", ["overflow", "failover"])
+async def test_header_of_the_doctor_avoids_a_share_but_gets_no_room(running, ask, tmp_path, path, role):
+    text = '[[cdns]]\nname = "present"\nurl = "https://present.example.com"\nrole = "share"\npercent = 100\n'
+    text += f'[[cdns]]\nname = "backup"\nurl = "https://cdn.example.com"\nrole = "{role}"\n'
+    pune = await running.start(
+        "pune", node__capacity="1", cache__services_file=write(tmp_path / "services.toml", text)
+    )
+    assert (await ask(pune, "a", **{EXPLAIN: "1"}))[0] == 200
+    await until(lambda: pune.gossip.view().node("pune").load.value.streams == 1)
+    pune.serving.routes.router.refresh()
+    full = (302, f"https://cdn.example.com{MAIN}") if role == "overflow" else (503, "")
+    assert (await ask(pune, "b", path, **{EXPLAIN: "1"}))[:2] == full
+    assert (await ask(pune, "c", path))[:2] == (302, f"https://present.example.com{MAIN}")
 
 
 async def test_a_changed_file_is_used_and_a_wrong_one_is_not(running, tmp_path):
