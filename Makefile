@@ -27,7 +27,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
 .PHONY: help install install-loadtest run monitoring test integration sim check tools ci nightly bench comparison speed swarm fuzz soak match chart metrics settings
-.PHONY: dist release releasable image loadtest-image image-test e2e e2e-smoke e2e-kind try-kubernetes clean lock
+.PHONY: dist archives release releasable image loadtest-image image-test e2e e2e-smoke e2e-kind try-kubernetes clean lock
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "make %-16s %s\n", $$1, $$2 }' Makefile
@@ -114,13 +114,16 @@ dist: $(VENV)/.installed-dev  ## wheel, source archive and chart with one versio
 	@rm -rf dist
 	@$(BIN)/python .ci/dist.py --tag="$$TAG" --registry="$$REGISTRY"
 
+archives: dist  ## the same, and for each kind of host an archive with edge and its locked libraries
+	@$(BIN)/python .ci/archives.py
+
 releasable:
 	@test -n "$$TAG" || { echo "TAG is not set: name the tag of this commit, as in TAG=v1.2.3" >&2; exit 2; }
 	@test -n "$$REGISTRY" || { echo "REGISTRY is not set: write e.g. REGISTRY=registry.example.com/video" >&2; exit 2; }
 	@command -v gh >/dev/null || { echo "gh is missing: install GitHub's command line" >&2; exit 2; }
 	@! gh release view "$$TAG" >/dev/null 2>&1 || { echo "$$TAG is released already: use a new version" >&2; exit 2; }
 
-release: releasable dist image  ## publish image and chart at REGISTRY, and a release on GitHub (TAG=v1.2.3); needs skopeo and gh
+release: releasable dist archives image  ## publish image and chart at REGISTRY, and a release on GitHub (TAG=v1.2.3); needs skopeo and gh
 	@$(BIN)/python .ci/publish.py
 	gh release create "$$TAG" --verify-tag --title "$$TAG" --notes-file dist/NOTES.md dist/edge* dist/SHA256SUMS
 

@@ -12,7 +12,7 @@ def checkout(tmp_path):
     """A repository with the sources in one commit."""
     for name in (".ci", "docs/runbooks", "edge", "helm", "loadtest"):
         shutil.copytree(ROOT / name, tmp_path / name, ignore=shutil.ignore_patterns("__pycache__"))
-    for name in (".gitignore", "LICENSE", "README.md", "pyproject.toml"):
+    for name in (".gitignore", "LICENSE", "README.md", "pyproject.toml", "requirements-tracing.lock"):
         shutil.copy(ROOT / name, tmp_path)
     (tmp_path / "CHANGELOG.md").write_text(
         f"## [{VERSION}] - 2026-11-21\n\nNew.\n\n## [0.0.1] - 2026-01-01\nOld.\n"

@@ -117,7 +117,7 @@ def pull(name, folder, status=0):
     return folder / layer["digest"].removeprefix("sha256:")
 
 
-def test_release_has_image_chart_and_bill_of_materials(checkout, registry):
+def test_release_has_image_chart_archives_and_bill_of_materials(checkout, registry):
     write_image(checkout)
     release(checkout)
     out, image = checkout / "dist", f"{registry}/edge:{VERSION}"
@@ -137,7 +137,10 @@ def test_release_has_image_chart_and_bill_of_materials(checkout, registry):
     assert image in manifests
     assert "localhost/edge" not in manifests
 
-    assert run(out, "sha256sum", "--check", "SHA256SUMS").count(": OK") == 5
+    assert run(out, "sha256sum", "--check", "SHA256SUMS").count(": OK") == 7
+    assert {file.name for file in out.glob("*.tar")} == {
+        f"edge-{VERSION}-linux-{machine}.tar" for machine in ("x86_64", "aarch64")
+    }
     uploaded = (checkout / "build/released").read_text().split()
     assert {f"dist/{file.name}" for file in out.iterdir()} <= set(uploaded)
     assert "is released already" in release(checkout, status=2)
@@ -155,7 +158,7 @@ def test_release_has_image_chart_and_bill_of_materials(checkout, registry):
 )
 def test_after_a_mistake_nothing_is_published(checkout, registry, variables, version, message):
     write_image(checkout, version)
-    error = release(checkout, *variables, status=2)
+    error = release(checkout, "--old-file=archives", *variables, status=2)
     assert message in error
     assert "Traceback" not in error
     assert not (checkout / "build/released").exists()
