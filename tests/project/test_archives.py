@@ -53,6 +53,8 @@ def pretend_newer(host, library):
     """As if another release had brought a newer version."""
     (metadata,) = host.glob(f"opt/edge/lib/*/site-packages/{library}-*.dist-info/METADATA")
     metadata.write_text(re.sub(r"(?m)^Version: .*", "Version: 99", metadata.read_text()))
+    record = metadata.with_name("RECORD")
+    record.write_text(record.read_text().replace(metadata.parent.name, f"{library}-99.dist-info"))
     metadata.parent.rename(metadata.parent.with_name(f"{library}-99.dist-info"))
     assert installed(host)[library] == "99"
 
