@@ -12,8 +12,11 @@ from wait import until
 
 @pytest.fixture
 def start(running, tmp_path):
-    for name in ("cluster.key", "join.key", "admin.token", "other.key"):
+    for name in ("cluster.key", "admin.token", "other.key"):
         (tmp_path / name).write_text(f"{new_gossip_key()}\n")
+    (tmp_path / "join.key").write_text(
+        "+//7" * 10 + "+/8=\n"
+    )  # with both signs that alphabets of base64 differ in
     (tmp_path / "new").mkdir()
     files = {
         "gossip__keys_file": str(tmp_path / "cluster.key"),

@@ -8,7 +8,7 @@
 set -eu
 cd "$(dirname "$0")"
 umask 022
-PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin # where systemd looks
+export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin # where systemd looks
 state=/var/lib/edge-install # for each service, a checksum of what it runs with; `original` is for edge-uninstall
 undo=/var/lib/edge-undo     # the former files, while a run is under way
 work=/run/edge-install
@@ -127,7 +127,7 @@ stage() {
 # The check runs as the node will: with its unit, its sandbox and your drop-ins, and the new files in /etc/edge.
 check_node() {
   if ! id edge >/dev/null 2>&1; then
-    useradd --system --user-group --no-create-home edge
+    useradd --system --user-group --no-create-home --shell /usr/sbin/nologin edge
     for folder in /etc/edge /var/lib/edge /var/cache/edge /var/log/edge; do
       [ -e "$folder" ] || echo "$folder"
     done >"$undo/new-user" # it lists the folders that come with the user

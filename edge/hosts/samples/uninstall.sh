@@ -4,7 +4,7 @@
 # It takes no arguments. Only `install` gives it `--only SERVICE...`, for those that a host no longer has.
 set -eu
 cd /
-PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
+export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 state=/var/lib/edge-install
 original=$state/original
 units=/etc/systemd/system

@@ -10,6 +10,7 @@ from loadtest.checks.match.commands import StepError
 from loadtest.checks.match.deployment import Deployment
 from loadtest.checks.match.record import Record
 from loadtest.checks.match.topology import CITIES, MONITOR, NODES, PROMETHEUS_PORT, City
+from loadtest.checks.match.wheels import CURRENT
 from loadtest.checks.soak.sampler import Sampler
 from loadtest.load.nodes.network import Host
 
@@ -35,7 +36,8 @@ async def check_normal(deployment: Deployment, audience: Audience) -> None:
         await _check_node(deployment, host)
     for city in CITIES:
         await _check_balancers(deployment, city)
-    await deployment.machines[NODES[0]].ask("edge doctor")
+    if (machine := deployment.machines[NODES[0]]).version == CURRENT:
+        await machine.ask("edge doctor")
 
 
 async def observe(deployment: Deployment, record: Record, sampler: Sampler) -> None:

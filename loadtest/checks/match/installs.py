@@ -10,7 +10,7 @@ from loadtest.checks.match.commands import StepError, expect
 from loadtest.checks.match.deployment import Deployment
 from loadtest.checks.match.machine import SHARED, Machine
 from loadtest.checks.match.scene import Scene
-from loadtest.checks.match.topology import CLUSTER, NODES, SPARE
+from loadtest.checks.match.topology import BALANCERS, CLUSTER, NODES, SPARE
 from loadtest.load.nodes.network import Host
 
 _LISTEN = "systemd-run --quiet --unit=squatter /opt/edge/bin/python -m http.server {port} && sleep 2"
@@ -69,8 +69,8 @@ async def add_and_remove_host(scene: Scene) -> None:
     processes = [deployment.machines[host].main_pid("system.slice/edge.service") for host in NODES]
     last = f'{NODES[-1].name} = "{NODES[-1].address}"'
     async with _described(deployment, (last, f'{last}, {SPARE.name} = "{SPARE.address}"')) as changed:
-        for name in changed:
-            await deployment.install_folder(name)
+        outputs = {host: await deployment.install_folder(host) for host in changed}
+        expect("got the keys in use" in outputs[SPARE], f"{SPARE.name} has not asked for the keys")
         url = Ticket(Access(key_file=str(scene.audience.signer)), 0).url(
             f"https://{CLUSTER.domain}{STREAM_PATH}"
         )
@@ -80,6 +80,8 @@ async def add_and_remove_host(scene: Scene) -> None:
         expect(playlist.startswith("#EXTM3U"), f"{SPARE.name} does not serve a viewer with a new token")
         await spare.run("edge doctor")
         join_key = await spare.ask("cat /etc/edge/join.key")
+    for host in (*NODES, *BALANCERS):
+        await deployment.install_folder(host)
     await spare.run("edge-uninstall && rm -r edge-host")
     await deployment.forget_folder(SPARE)
     await _expect_as_before(spare, before)
@@ -94,7 +96,7 @@ async def add_and_remove_host(scene: Scene) -> None:
 
 @asynccontextmanager
 async def _described(deployment: Deployment, *replacements: tuple[str, str]) -> AsyncIterator[list[Host]]:
-    """Write the folders of a changed description, and yield the hosts to install. Then apply the former one again."""
+    """Write the folders of a changed description, and yield the hosts to install. Then write the former ones again."""
     former = text = deployment.description.read_text()
     for old, new in replacements:
         text = text.replace(f'"{old}"', f'"{new}"') if f'"{old}"' in text else text.replace(old, new)
@@ -103,8 +105,7 @@ async def _described(deployment: Deployment, *replacements: tuple[str, str]) -> 
         yield await deployment.init()
     finally:
         deployment.description.write_text(former)
-        for host in await deployment.init():
-            await deployment.install_folder(host)
+        await deployment.init()
 
 
 def _overridden(scene: Scene, line: str) -> AbstractAsyncContextManager[list[Host]]:

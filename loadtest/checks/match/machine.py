@@ -19,7 +19,7 @@ from loadtest.load.nodes.network import Host, Network
 from loadtest.load.nodes.program import Program
 
 SHARED = "/mnt/operator"  # where hosts see the operator's folder
-_PATH = "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+_PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 # No package index can be reached, so the libraries are those of this process.
 _PROVISION = """
 # A Python from pyenv looks for its libpython in a home folder, which services cannot read.
@@ -56,6 +56,7 @@ class Machine:
 
     def __init__(self, host: Host, network: Network, shared: Path, log: Path) -> None:
         self.host = host
+        self.version = ""  # of the wheel that it has
         self._network = network
         self._log = log
         self._cgroup = _own_cgroup() / f"edge-match-{os.getpid()}-{host.name}"
@@ -86,6 +87,7 @@ class Machine:
         """Install a version from the operator's folder, also below a node that runs."""
         await self.run(f"{_PIP} {SHARED}/{version}/*.whl")
         await self.ask(f"logger {INSTALLED}{version}")
+        self.version = version
 
     async def snapshot(self) -> set[str]:
         """Lines that describe its files, users, routes and services."""
