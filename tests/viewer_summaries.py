@@ -13,6 +13,7 @@ WELL = {
     "places": [],
     "unknown": None,
     "silent": None,
+    "addresses": [],
     "by_stream": [],
 }
 _CAP = {"zone": "pune", "isp": "jio", "viewers": 600, "kbps": 300, "reason": "quality"}
@@ -23,6 +24,8 @@ MOVED = {"streams": _STREAMS | {"level": "warning", "moved": [_MOVE], "runbook":
 _OTHER_SIDE = {"nodes": 2, "zones": ["goa"], "viewers": 23, "missing": 20}
 CUT_OFF = {"unknown": _OTHER_SIDE | {"command": "edge members", "runbook": "EdgePartition"}}
 _SILENT = {"viewers": 60, "zones": ["goa"], "text": "stopped at once", "command": "edge doctor URL"}
+_DEAD = {"text": "https://goa.cdn.test is dead at 192.0.2.1; viewers go to other zones", "level": "critical"}
+DEAD_ADDRESS = {"addresses": [_DEAD | {"command": "edge doctor", "runbook": "EdgeZoneAddressDead"}]}
 SILENT = {"level": "warning", "silent": _SILENT | {"runbook": "EdgeViewersInTrouble"}}
 
 

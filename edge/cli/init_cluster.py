@@ -30,8 +30,13 @@ def _print_changes(written: Written, out: Path) -> None:
     if hosts := [
         name for name, change in changes.items() if change.has_changed and name != MONITORING_FOLDER
     ]:
-        # A new node needs the join key of the others, and balancers need their nodes.
-        hosts.sort(key=lambda name: (name not in cluster.nodes, changes[name].is_new))
+        # Present balancers must have a new address before nodes announce it. Present nodes must have the join key
+        # before new nodes ask them, and must trust new balancers.
+        present = sorted(
+            (name for name in hosts if not changes[name].is_new),
+            key=lambda name: name not in cluster.balancers,
+        )
+        hosts = present + [name for name in hosts if changes[name].is_new]
         click.echo("\nInstall the folders in this order. Each host then works, or is as before:")
         click.echo(f"  for host in {' '.join(hosts)}; do")
         click.echo(f"    rsync -ac {shlex.quote(str(out))}/$host/ $host:edge-host/ &&")

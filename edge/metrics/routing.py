@@ -23,12 +23,12 @@ def way_in_metrics(monitor: WayInMonitor, view: ClusterView) -> Iterator[Metric]
     yield gauge(
         "edge_zone_addresses_dead", "IP addresses of a zone at which no viewer gets in.", dead, "zone"
     )
-    if expiries := [probe.validity[1] for probe in monitor.probes.values() if probe.validity]:
-        yield gauge(
-            "edge_zone_certificate_expiry_timestamp_seconds",
-            "Unix time at which the certificate expires that viewers get at this node's zone address.",
-            min(expiries),
-        )
+    yield gauge(
+        "edge_zone_certificate_expiry_timestamp_seconds",
+        "Unix time at which the certificate expires that viewers get at this node's zone address.",
+        {ip: probe.validity[1] for ip, probe in monitor.probes.items() if probe.validity},
+        "ip",
+    )
 
 
 def cdn_metrics(cdns: Cdns, purges: CdnPurges) -> Iterator[Metric]:

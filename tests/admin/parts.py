@@ -51,6 +51,7 @@ from edge.node.overload.monsoon import MonsoonRunner
 from edge.node.readiness import ReadinessCheck
 from edge.node.routing.cdn_registry import CdnRegistry
 from edge.node.services import Services
+from edge.node.survey import Survey
 from edge.node.viewers.shared_tokens import SharedTokens
 from edge.public.origins.peers import PeerAuth
 from edge.public.overload.protection import Overload
@@ -147,6 +148,10 @@ async def _no_keys():
     return NodeKeys()
 
 
+async def _empty_survey():
+    return Survey({})
+
+
 async def _empty_report(*_):
     return Draft(Span(0, 10), 10, [], str).finish("edge", "")
 
@@ -161,6 +166,8 @@ def admin_sources(bench, events, **parts):
         "metrics": lambda: b"",
         "not_ready": lambda: "",
         "readiness": ReadinessCheck(bench.node, _queries(bench), str, had_peers=False).check,
+        "survey": _empty_survey,
+        "not_joined": str,
         "events": events,
         "sync": BulkHandler(bench.node, time.monotonic).handle,
         "monsoon": monsoon_runner(bench, events),

@@ -72,7 +72,8 @@ async def test_public_routes_need_no_token(site):
     assert await status_of(site, "GET", "/elsewhere", {}) == 404
     for (method, path), rule in RULES.items():
         if rule.role is None and path not in ("/page", "/v1/sync"):
-            assert await status_of(site, method, path.replace("{name}", "EdgePartition"), {}) == 200
+            expected = 404 if path == "/v1/keys/handover" else 200  # this node has no join key
+            assert await status_of(site, method, path.replace("{name}", "EdgePartition"), {}) == expected
 
 
 @pytest.mark.parametrize("name", ["NoSuchAlert", "..%2FSECURITY", "EdgePartition.md"])

@@ -11,7 +11,7 @@ from edge.admin.tokens import metrics_token
 from edge.cli.monitoring import admin_urls
 from edge.demo.reserved_ports import reserve_port
 from edge.monitoring import prometheus_config
-from helm.alerts import alerts
+from helm.alerts import alerts_of_hosts
 from manual.pages import blocks
 from monitoring.boards import BOARDS
 from needs import needs
@@ -26,7 +26,7 @@ def read_yaml(path):
 async def test_alerts_are_those_of_the_chart_for_a_job_without_pods(tmp_path):
     await run_edge("monitoring", str(tmp_path), "--job=pod", "--runbook-url=https://docs.example/{alert}")
     (group,) = read_yaml(tmp_path / "edge-alerts.yaml")["groups"]
-    expected = json.dumps(alerts()).replace("pod", "instance")
+    expected = json.dumps(alerts_of_hosts()).replace("pod", "instance")
     assert group["rules"] == json.loads(expected.replace(r"namespace=\"video\",job=\"edge\"", r"job=\"pod\""))
 
 
@@ -92,7 +92,7 @@ async def test_promtool_accepts_the_files(tmp_path):
     output = await asyncio.to_thread(
         subprocess.check_output, ["promtool", "check", "config", config], text=True, timeout=PATIENCE_S
     )
-    assert f"{len(alerts())} rules found" in output
+    assert f"{len(alerts_of_hosts())} rules found" in output
 
 
 @pytest.mark.parametrize(

@@ -197,13 +197,6 @@
   alerts:
     EdgeCertificateExpires 29 50 100:
       warning: A certificate of a zone address or of a node expires in 6d 23h 40m 0s.
-- name: a balancer of a cluster file
-  series:
-    up{job="edge-balancers",pod="lb-1",instance="lb-1"}: 1x7 0x12 1x19
-    up: 1x40
-  alerts:
-    EdgeBalancerDown 2.5 4 6:
-      warning job=edge-balancers pod=lb-1 instance=lb-1: Prometheus cannot scrape HAProxy on lb-1.
 - name: a dead zone address, of which all nodes know
   series:
     edge_zone_addresses_dead{zone="pune"}: 0x7 1x12 0x19

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import yaml
 
+from edge.chart_files import ALERTS
 from helm.render import render
 
 RULES = {"monitoring": {"prometheusRule": {"enabled": True, "runbookUrl": "https://docs.example/{alert}"}}}
@@ -16,6 +17,13 @@ _JOINED = ("edge_node_info", "edge_viewers")  # by `instance`, which no alert ha
 def alerts(values=RULES):
     (group,) = render(values).one("PrometheusRule")["spec"]["groups"]
     return group["rules"]
+
+
+def alerts_of_hosts():
+    """Those of the chart, and that for the balancers of a cluster file, which tests/hosts lets fire."""
+    last = yaml.safe_load(ALERTS.read_text("utf-8"))["groups"][0]["rules"][-1]
+    last["annotations"]["runbook_url"] = f"https://docs.example/{last['alert']}"
+    return [*alerts(), last]
 
 
 def checks(case):

@@ -179,7 +179,7 @@ def test_further_node_restarts_no_other_and_comes_after_them():
     output = init(FULL.replace('nodes.b-1 = "10.0.1.1"', 'nodes = { b-0 = "10.0.1.9", b-1 = "10.0.1.1" }'))
     assert "10.0.1.9:7700" in config_of("a-1").gossip.seeds
     assert "restart edge" not in output
-    assert "for host in a-1 a-2 b-1 b-0 lb-1 lb-2; do" in output
+    assert "for host in b-1 lb-1 lb-2 a-1 a-2 b-0; do" in output
 
 
 def test_each_active_balancer_has_an_address_and_a_further_one_moves_no_other():

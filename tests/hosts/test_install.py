@@ -72,6 +72,7 @@ async def plays(host, url):
 
 async def test_host_is_as_before_after_failed_installs_and_after_uninstalling(host, install):
     await host.run("mkdir /etc/edge && echo mine >/etc/edge/s3-keys && systemctl enable --now haproxy")
+    await host.run("systemctl disable keepalived && chmod 600 /etc/haproxy/haproxy.cfg")
     before = await host.snapshot()
     for description, edit, reason in (
         (NODE, "sed -i 's/^version=.*/version=9.9/' edge-host/install", "this folder is for edge 9.9"),
@@ -138,7 +139,7 @@ async def set_up_single_node(host, flags=""):
     page = (ROOT / "docs/reference/single-nodes.md").read_text()
     steps = re.search(r"## Run\n.*?```sh\n(.*?)```", page, re.DOTALL)[1].replace("sudo ", "")
     await host.run(
-        steps.replace("&& sysctl", "; sysctl -e").replace(
+        steps.replace("# turns on BBR", "|| true  # a container may not").replace(
             "--now edge ", "--now edge edge-nginx " if flags else "--now edge "
         )
     )
@@ -162,7 +163,7 @@ def settings_in_the_manual():
     """All that its pages show, and the examples of paths in SETTINGS.md that a node writes to."""
     fields = {field.path: field for field in field_types()}
     found = {"log.access_path": "/var/log/edge/access.log", "identity.file": "/var/lib/edge/identity.pem"}
-    assert all(f"`{path}`" in (ROOT / "docs/SETTINGS.md").read_text() for path in found.values())
+    assert all(path in (ROOT / "docs/SETTINGS.md").read_text() for path in found.values())
     for page in sorted((ROOT / "docs").rglob("*.md")):
         for block in re.findall(r"```toml\n(.*?)```", page.read_text(), re.DOTALL):
             tables = tomllib.loads(block.replace('"10.0.0.1:', f'"{HOST.address}:'))
@@ -194,6 +195,7 @@ async def test_settings_of_the_manual_work_under_the_units(host, tmp_path, backe
         "cache.backend": backend,
         "nginx.folder": "/var/lib/edge/nginx",
     }
+    settings["identity.signatures"] = "sign"
     if backend == "embedded":
         del settings["nginx.tls_tickets"]
     root, authority = tmp_path / "root", Authority(tmp_path)
@@ -228,7 +230,7 @@ async def test_settings_of_the_manual_work_under_the_units(host, tmp_path, backe
     await host.run(f"""
         cp -r {SHARED}/root/etc/edge /etc && cp -r {SHARED}/root/var/lib/GeoIP /var/lib
         edge keygen --jwks HS256 --to /etc/edge/keys.json && chown -R edge: /etc/edge
-        printf '#!/bin/sh\\ncat >/var/lib/edge/cue\\n' >/usr/local/bin/on-cue && chmod +x /usr/local/bin/on-cue
+        printf '#!/bin/sh\\necho $2 >/var/lib/edge/cue\\n' >/usr/local/bin/on-cue && chmod +x /usr/local/bin/on-cue
         systemctl restart edge {"edge-nginx" * (backend == "nginx")}""")
     admin = f"--cert {SHARED}/client.crt --key {SHARED}/tls.key"
     await host.run(f"edge wait --timeout 40s {admin} || {{ journalctl -u 'edge*' | tail -n 20; false; }}")

@@ -1,4 +1,4 @@
-"""A real Prometheus with the files of a cluster file scrapes a real HAProxy, and its alerts reach a mock Alertmanager."""
+"""Prometheus, set up by a cluster file, scrapes a real HAProxy. Its alerts reach a mock Alertmanager."""
 
 import asyncio
 import re

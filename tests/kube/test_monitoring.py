@@ -21,12 +21,14 @@ from kube.releases import SMALL, Release
 from monitoring.boards import (
     BOARDS,
     ONLY_IN_LARGE_ZONES,
+    ONLY_WITH_BALANCERS,
     ONLY_WITH_DNS,
     ONLY_WITH_FAULTS,
     ONLY_WITH_SERVICES,
     ONLY_WITH_TOKENS,
     filled,
     panels_of,
+    queries_of,
 )
 from monitoring.prometheus import Prometheus
 
@@ -34,6 +36,7 @@ PULLS_IMAGES = not os.environ.get("E2E_PROMETHEUS_IMAGE")
 ATTEMPTS = 30  # rates need two samples, which takes a while on slow machines
 # The release has one node in each zone, no services, no tokens and no other CDN.
 WITHOUT_DATA = ONLY_WITH_FAULTS | ONLY_IN_LARGE_ZONES | ONLY_WITH_DNS | ONLY_WITH_SERVICES | ONLY_WITH_TOKENS
+WITHOUT_DATA |= ONLY_WITH_BALANCERS | queries_of("Dead addresses by zone")  # nor zone addresses
 
 
 def enable_monitoring(release):

@@ -9,7 +9,7 @@ from edge.demo.cities import CITIES as DEMO_CITIES
 from live_demo.browser import block_stream, wait_for
 from live_demo.page_checks import overflowing_elements, texts_with_contrast_below
 from needs import CHROMIUM, needs
-from viewer_summaries import CAPPED, CUT_OFF, MOVED, SILENT, WELL, by_stream, unwell
+from viewer_summaries import CAPPED, CUT_OFF, DEAD_ADDRESS, MOVED, SILENT, WELL, by_stream, unwell
 
 pytestmark = [pytest.mark.nightly, needs(CHROMIUM)]
 
@@ -182,13 +182,14 @@ async def check_summary(drawn, page):
         assert await texts_with_contrast_below(page, 4.5) == []
 
     await drawn.change_view(
-        viewers=WELL | CAPPED | MOVED | CUT_OFF | SILENT | {"by_stream": by_stream(50, zone)}
+        viewers=WELL | CAPPED | MOVED | CUT_OFF | SILENT | DEAD_ADDRESS | {"by_stream": by_stream(50, zone)}
     )
     trouble, _, streams, _, capped = await page.locator("#summary [data-answer]").all_text_contents()
     assert "unknown?on this side: 0%" in trouble
     assert "warning1 movedon this side: /live/a.m3u8 now comes from http://b" in streams
     assert "advancing" not in streams  # the moved one is the only one
     assert (await page.inner_text("#silent")).startswith("Unknown: 60 viewers in goa. They stopped at once.")
+    assert (await page.inner_text("#way-in")).startswith("Way in: https://goa.cdn.test is dead at 192.0.2.1;")
     assert "600 viewers: players stalled there300 kbit/s in pune/jio (600)" in capped
     assert (await page.inner_text("#other-side")).startswith("Unknown: 23 viewers in goa.")
     rows = await page.locator("#audience li").all_text_contents()

@@ -16,10 +16,11 @@ import pytest
 from edge.demo.cities import CITIES
 from edge.demo.reserved_ports import reserve_port
 from edge.model import Address
-from helm.alerts import alerts
+from helm.alerts import alerts_of_hosts
 from monitoring.boards import (
     BOARDS,
     ONLY_IN_LARGE_ZONES,
+    ONLY_WITH_BALANCERS,
     ONLY_WITH_DNS,
     ONLY_WITH_FAULTS,
     ONLY_WITH_SERVICES,
@@ -45,6 +46,7 @@ WITH_JUNK_AND_HANGING_ORIGIN = {
 WITHOUT_DATA = {
     *ONLY_WITH_FAULTS,
     *ONLY_IN_LARGE_ZONES,
+    *ONLY_WITH_BALANCERS,
     *ONLY_WITH_DNS,
     *ONLY_WITH_SERVICES,
     *ONLY_WITH_TOKENS,
@@ -156,7 +158,7 @@ async def check_alerts(prometheus):
         return None if any(rule["health"] == "unknown" for rule in rules) else rules
 
     rules = await until(evaluated, every_s=0.5)
-    assert {rule["name"] for rule in rules} == {alert["alert"] for alert in alerts()}
+    assert {rule["name"] for rule in rules} == {alert["alert"] for alert in alerts_of_hosts()}
     for rule in rules:
         assert rule["health"] == "ok", rule.get("lastError")
         assert rule["state"] != "firing", rule["name"]

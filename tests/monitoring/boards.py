@@ -63,6 +63,7 @@ ONLY_WITH_FAULTS |= queries_of(
 )
 ONLY_IN_LARGE_ZONES = queries_of("Fills from other nodes take")  # nodes fill from others in their zone
 ONLY_WITH_DNS = queries_of("DNS answers by zone", "DNS responses")
+ONLY_WITH_BALANCERS = queries_of("Sent by balancers")  # of a cluster file
 ONLY_WITH_TOKENS = {("Refused requests", "token")}
 ONLY_WITH_SERVICES = queries_of(*(f"{what} by service" for what in ("Requests", "Hit rate", "Failed fills")))
 

@@ -54,6 +54,7 @@ LABELS = {
     "task": "the background tasks of a node",
     "tier": "memory, disk, nginx",
     "to": "members: gossip.members_max; or the targets of REROUTES_MAX",
+    "ip": "those of the node's zone address, at most 8",
     "to_zone": "the zones of members",
     "zone": "the node's own, one of PLACES_SHOWN, or those of members and scheduled events",
 }

@@ -8,7 +8,7 @@ import click
 import pytest
 
 from edge.cli.main import main
-from helm.alerts import alerts
+from helm.alerts import alerts_of_hosts
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 INDEX = DOCS / "runbooks/README.md"
@@ -40,7 +40,7 @@ def error_in(line):
 
 
 def test_each_alert_has_a_page_and_a_row_in_the_index():
-    expected = {(one["alert"], one["labels"]["severity"]) for one in alerts()}
+    expected = {(one["alert"], one["labels"]["severity"]) for one in alerts_of_hosts()}
     rows = re.findall(r"^\| \[(\w+)\]\(\1\.md\) \| (\w+) \|", INDEX.read_text("utf-8"), re.MULTILINE)
     assert set(rows) == expected
     assert {path.stem for path in PAGES} == {name for name, _ in expected}
@@ -49,7 +49,7 @@ def test_each_alert_has_a_page_and_a_row_in_the_index():
 @pytest.mark.parametrize("page", PAGES, ids=lambda path: path.stem)
 def test_a_page_has_the_usual_sections(page):
     text = page.read_text("utf-8")
-    (rule,) = [one for one in alerts() if one["alert"] == page.stem]
+    (rule,) = [one for one in alerts_of_hosts() if one["alert"] == page.stem]
     head = f"# {page.stem}\n\nSeverity {rule['labels']['severity']}, fires after {rule['for']}."
     assert text.startswith(head)
     assert re.findall(r"^## (.+)$", text, re.MULTILINE) == SECTIONS

@@ -10,7 +10,7 @@ cd "$(dirname "$0")"
 umask 022
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin # where systemd looks
 state=/var/lib/edge-install # for each service, a checksum of what it runs with; `original` is for edge-uninstall
-undo=/var/lib/edge-undo     # the former files, while a run is under way
+undo=/var/lib/edge-undo     # exists while a run is under way; each file that it has replaced is at FILE.former
 work=/run/edge-install
 uninstall=./usr/local/sbin/edge-uninstall
 touched= # the services that this run has started, reloaded or stopped
@@ -22,7 +22,10 @@ fail() {
   exit 1
 }
 
-has() { case " $services " in *" $1 "*) ;; *) return 1 ;; esac }
+# WORD LIST
+is_in() { case " $2 " in *" $1 "*) ;; *) return 1 ;; esac }
+
+has() { is_in "$1" "$services"; }
 
 units_of() { if [ "$1" = edge ]; then echo edge edge-nginx; else echo "$1"; fi; }
 
@@ -39,7 +42,7 @@ as() {
 
 owner_of() { case $1 in node | key) echo edge ;; *) echo root ;; esac }
 
-# KIND FILE, from standard input. No program reads half a file.
+# KIND FILE [OPTION OF mv], from standard input. No program reads half a file.
 write() {
   case $1 in public) mode=644 ;; program) mode=755 ;; *) mode=600 ;; esac
   as "$(owner_of "$1")" sh -ec '
@@ -47,7 +50,7 @@ write() {
     (umask 077 && cat >"$0.new")
     chmod "$1" "$0.new"
     sync "$0.new"
-    mv -f "$0.new" "$0"' "$2" "$mode"
+    mv -f ${2-} "$0.new" "$0"' "$2" "$mode" ${3-}
 }
 
 # SECONDS COMMAND...
@@ -180,8 +183,8 @@ live_stream() {
 
 note_what_works() {
   working= stream= running=
-  for service in edge haproxy keepalived; do
-    if systemctl is-active --quiet "$service"; then running="$running $service"; fi
+  for unit in edge edge-nginx haproxy keepalived; do
+    if systemctl is-active --quiet "$unit"; then running="$running $unit"; fi
   done
   [ -z "$force" ] || return 0
   for url in $zone_urls; do
@@ -196,16 +199,12 @@ replace() {
   from=$(source_of "$1" "$2")
   [ -n "$from" ] || return 0
   as "$(owner_of "$1")" cmp -s "$2" - <"$from" && return
-  if [ ! -e "$undo/former$2" ] && [ ! -e "$undo/added$2" ]; then # else they are of a run that has lost power
-    mkdir -p "$undo/former${2%/*}" "$undo/added${2%/*}"
-    if [ -e "$2" ]; then
-      as "$(owner_of "$1")" cat "$2" >"$undo/part"
-      mv "$undo/part" "$undo/former$2"
-    else
-      touch "$undo/added$2"
-    fi
+  if [ -e "$2.former" ] || [ -e "$undo/added$2" ]; then # of a run that has lost power
+    write "$1" "$2" <"$from"
+  else
+    [ -e "$2" ] || install -D /dev/null "$undo/added$2"
+    write "$1" "$2" --suffix=.former <"$from"
   fi
-  write "$1" "$2" <"$from"
   echo "wrote $2"
 }
 
@@ -236,15 +235,21 @@ must_apply() {
   ! cmp -s "$work/$1" "$state/$1"
 }
 
-apply() {
-  touched="$1 $touched"
+# SERVICE UNIT...
+restart() {
   if [ "$1" = edge ]; then
-    echo "restarting edge and edge-nginx"
-    systemctl restart edge edge-nginx
+    shift
+    echo "restarting $*"
+    systemctl restart "$@"
   else
     echo "reloading $1"
     systemctl reload-or-restart "$1"
   fi
+}
+
+apply() {
+  touched="$1 $touched"
+  restart "$1" $(units_of "$1") || fail "$1 does not start:$(log_of "$1")"
 }
 
 apply_edge() {
@@ -319,20 +324,23 @@ change() {
   done
 }
 
+forget_former() { [ ! -e "$2.former" ] || as "$(owner_of "$1")" rm -f "$2.former"; }
+
 commit() {
   for service in $services; do
     systemctl enable --quiet $(units_of "$service")
     cp "$work/$service" "$state/$service"
   done
   rm -rf "$undo"
+  files forget_former
   [ -z "$dropped" ] || "$uninstall" --only $dropped
 }
 
 # 4. The way back.
 
 restore() {
-  if [ -e "$undo/former$2" ]; then
-    write "$1" "$2" <"$undo/former$2"
+  if [ -e "$2.former" ]; then
+    as "$(owner_of "$1")" mv -f "$2.former" "$2"
   elif [ -e "$undo/added$2" ]; then
     as "$(owner_of "$1")" rm -f "$2" 2>/dev/null
   fi
@@ -344,10 +352,12 @@ go_back() {
     [ -e "$state/$service" ] || [ ! -e "$state/original/$service" ] || new="$service $new"
   done
   for service in $touched; do
-    case $running in *"$service"*) ;; *) systemctl stop $(units_of "$service") ;; esac
+    for unit in $(units_of "$service"); do
+      is_in "$unit" "$running" || { systemctl stop "$unit"; systemctl reset-failed "$unit" 2>/dev/null; }
+    done
   done
-  [ ! -e "$state" ] || "$uninstall" --only $new >/dev/null
   files restore
+  [ ! -e "$state" ] || "$uninstall" --only $new >/dev/null
   if [ -e "$undo/new-user" ]; then
     xargs rm -rf <"$undo/new-user"
     [ ! -e /etc/edge ] || chown root: /etc/edge
@@ -355,9 +365,11 @@ go_back() {
   fi
   systemctl daemon-reload
   for service in $touched; do
-    case $new in *"$service"*) continue ;; esac
-    case $running in *"$service"*) apply "$service" && { [ "$service" != edge ] || edge wait; } ||
-      outcome="this host has its former files, but $service does not work" ;; esac
+    if is_in "$service" "$running" && ! is_in "$service" "$new"; then
+      units=$(for unit in $(units_of "$service"); do ! is_in "$unit" "$running" || echo "$unit"; done | xargs)
+      restart "$service" $units && { [ "$service" != edge ] || edge wait; } ||
+        outcome="this host has its former files, but $service does not work"
+    fi
   done
   rm -rf "$undo"
 }
@@ -388,6 +400,7 @@ main() {
   check_host
   trap finish EXIT
   trap 'exit 1' HUP INT TERM PIPE
+  [ -e "$undo" ] || files forget_former
   rm -rf "$work"
   install -d -m 700 "$undo" "$work/keys"
   install -d "$work" "$work/etc"

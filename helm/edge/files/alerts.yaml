@@ -48,14 +48,6 @@ groups:
         annotations:
           summary: No viewer gets in at an address of zone {{ $labels.zone }}.
           runbook_url: http://127.0.0.1:7701/runbooks/EdgeZoneAddressDead
-      # Only the Prometheus of a cluster file has this job.
-      - alert: EdgeBalancerDown
-        expr: up{job="edge-balancers"} == 0
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: Prometheus cannot scrape HAProxy on {{ $labels.instance }}.
-          runbook_url: http://127.0.0.1:7701/runbooks/EdgeBalancerDown
       - alert: EdgeMemberUnreachable
         expr: >-
           max by (namespace, job) (edge_members{job="edge",status="unreachable"}) > 0
@@ -383,3 +375,11 @@ groups:
         annotations:
           summary: The admin port of {{ $labels.pod }} refuses {{ $value | humanize }} requests and connections per second.
           runbook_url: http://127.0.0.1:7701/runbooks/EdgeAdminRefused
+      # Only the Prometheus of a cluster file has this job, so the chart leaves this alert out.
+      - alert: EdgeBalancerDown
+        expr: up{job="edge-balancers"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Prometheus cannot scrape HAProxy on {{ $labels.instance }}.
+          runbook_url: http://127.0.0.1:7701/runbooks/EdgeBalancerDown

@@ -8,6 +8,7 @@ groups:
   - name: {{ printf "edge-%s-%s" .Release.Namespace .Release.Name | quote }}
     rules:
       {{- range (first (.Files.Get "files/alerts.yaml" | fromYaml).groups).rules }}
+      {{- if contains `job="edge"` .expr }}
       - alert: {{ .alert }}
         expr: {{ replace `job="edge"` $release .expr | quote }}
         for: {{ .for }}
@@ -16,6 +17,7 @@ groups:
         annotations:
           summary: {{ .annotations.summary | quote }}
           runbook_url: {{ replace "{alert}" .alert $given.runbookUrl | quote }}
+      {{- end }}
       {{- end }}
       {{- with $given.extraRules }}
       {{- toYaml . | nindent 6 }}
