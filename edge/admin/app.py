@@ -44,7 +44,7 @@ from edge.node.origins.registry import OriginRegistry
 from edge.node.overload.monsoon import MonsoonRunner
 from edge.node.readiness import Readiness
 from edge.node.routing.cdn_registry import CdnRegistry
-from edge.node.survey import SURVEY_PATH, Survey
+from edge.node.survey import SURVEY_PATH, ClusterSurvey
 from edge.public.parser import NOT_UTF8, is_utf8
 from edge.public.routing.redirects import Routes
 from edge.public.routing.route_query import BadRouteRequestError
@@ -83,7 +83,7 @@ class AdminSources:
     metrics: Callable[[bool], bytes]  # gets whether they may name streams
     not_ready: Callable[[], str]  # why the node should get no viewers; empty if it is ready
     readiness: Callable[[], Awaitable[Readiness]]
-    survey: Callable[[], Awaitable[Survey]]
+    survey: Callable[[], Awaitable[ClusterSurvey]]
     not_joined: Callable[[], str]  # why the node has not joined its cluster; empty if it has
     events: DurableEvents
     sync: Handler

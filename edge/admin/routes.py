@@ -18,7 +18,7 @@ from edge.dns.explain import DnsExplanation
 from edge.gossip.bulk import PATH as SYNC
 from edge.node.orders.key_handover import HANDOVER_PATH
 from edge.node.readiness import Readiness
-from edge.node.survey import SURVEY_PATH, Survey
+from edge.node.survey import SURVEY_PATH, ClusterSurvey
 from edge.node.viewers.shared_tokens import ADDRESSES_ASKED_MAX, MANY_ADDRESSES
 from edge.report import schema as report
 
@@ -103,7 +103,8 @@ RULES: dict[tuple[str, str], Rule] = {
         summary="What is missing before the next node may restart. Asks other members.", response=Readiness
     ),
     ("GET", SURVEY_PATH): Rule(
-        summary="What each member says about itself, for `edge doctor`. Takes seconds.", response=Survey
+        summary="What each member says about itself, for `edge doctor`. Takes seconds.",
+        response=ClusterSurvey,
     ),
     ("GET", "/v1/view"): Rule(
         summary="Everything that this node knows about the cluster.", response=responses.View

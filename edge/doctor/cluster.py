@@ -19,8 +19,8 @@ from edge.node.survey import (
     SURVEY_MAX_S,
     SURVEY_PATH,
     VERSION,
+    ClusterSurvey,
     NodeSurvey,
-    Survey,
 )
 
 _STREAMS_MAX = 4  # that are checked: those of scheduled events, then the most watched
@@ -48,7 +48,7 @@ async def examine_cluster(http: aiohttp.ClientSession, admin: str) -> Diagnosis:
     try:
         view = await fetch_json(http, admin, "/v1/view", ListedView)
         schedule = await fetch_json(http, admin, "/v1/schedule", _Schedule)
-        nodes = (await fetch_json(http, admin, SURVEY_PATH, Survey, SURVEY_MAX_S + 2)).nodes
+        nodes = (await fetch_json(http, admin, SURVEY_PATH, ClusterSurvey, SURVEY_MAX_S + 2)).nodes
     except AdminError as error:
         remedy = "Run this with sudo on a node of this version, or set --admin and --token-file."
         report.add("problem", "cluster", f"The admin port {error}.", remedy)

@@ -51,7 +51,7 @@ class NodeSurvey(Struct, frozen=True, kw_only=True):
     origins: dict[str, bool]  # by URL: whether it accepts connections, and does not count as failed
 
 
-class Survey(Struct, frozen=True):
+class ClusterSurvey(Struct, frozen=True):
     """The body of `GET /v1/survey`."""
 
     nodes: dict[str, NodeSurvey]  # of the members that have answered
@@ -72,13 +72,13 @@ class Surveyor:
     def __post_init__(self) -> None:
         self.serving.queries.handlers[_QUESTION] = lambda _: self._describe()
 
-    async def survey(self) -> Survey:
+    async def survey(self) -> ClusterSurvey:
         """The answers that arrive within `SURVEY_MAX_S`."""
         queries = self.serving.queries
         own, others = await asyncio.gather(
             self._describe(), queries.ask(queries.others(), _QUESTION, "all", NodeSurvey, SURVEY_MAX_S)
         )
-        return Survey(others | {self.config.node.name: own})
+        return ClusterSurvey(others | {self.config.node.name: own})
 
     async def _describe(self) -> NodeSurvey:
         config = self.config

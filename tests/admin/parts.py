@@ -51,7 +51,7 @@ from edge.node.overload.monsoon import MonsoonRunner
 from edge.node.readiness import ReadinessCheck
 from edge.node.routing.cdn_registry import CdnRegistry
 from edge.node.services import Services
-from edge.node.survey import Survey
+from edge.node.survey import ClusterSurvey
 from edge.node.viewers.shared_tokens import SharedTokens
 from edge.public.origins.peers import PeerAuth
 from edge.public.overload.protection import Overload
@@ -149,7 +149,7 @@ async def _no_keys():
 
 
 async def _empty_survey():
-    return Survey({})
+    return ClusterSurvey({})
 
 
 async def _empty_report(*_):

@@ -200,7 +200,7 @@
 - name: a dead zone address, of which all nodes know
   series:
     edge_zone_addresses_dead{zone="pune"}: 0x7 1x12 0x19
-    edge_zone_addresses_dead{zone="goa"}: 0x40
+    edge_zone_addresses_dead{zone="goa"}: '0x40'
   alerts:
     EdgeZoneAddressDead 1 3 6:
       critical zone=pune: No viewer gets in at an address of zone pune.

@@ -195,7 +195,7 @@ async def test_settings_of_the_manual_work_under_the_units(host, tmp_path, backe
         "cache.backend": backend,
         "nginx.folder": "/var/lib/edge/nginx",
     }
-    settings["identity.signatures"] = "sign"
+    settings["identity.signatures"] = "verify"
     if backend == "embedded":
         del settings["nginx.tls_tickets"]
     root, authority = tmp_path / "root", Authority(tmp_path)

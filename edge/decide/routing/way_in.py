@@ -21,9 +21,8 @@ from edge.model import WayIn
 from edge.state.view import ClusterView
 
 DEAD_AFTER_S = 4.0
-_ARRIVING_SHARE = (
-    0.5  # of the former requests; without viewers, the rate falls to a quarter in `DEAD_AFTER_S`
-)
+# Of the former requests. Without viewers, their rate falls to a quarter in `DEAD_AFTER_S`.
+_ARRIVING_SHARE = 0.5
 _ARRIVING_VIEWERS = 3  # fewer may be programs that ask the nodes directly
 
 
@@ -53,7 +52,7 @@ class WayInJudge:
         neighbours = [node.load.value for node in sharing_address(view) if node.load]
         loads = [*neighbours, *([view.me.load.value] if view.me and view.me.load else [])]
         rps = sum(load.rps for load in loads)
-        self._reached = {*reached, *self._reached.intersection(failed)}
+        self._reached = self._reached.intersection(failed).union(reached)
         self.failing_since = {ip: self.failing_since.get(ip, began) for ip in failed}
         overdue = {
             ip

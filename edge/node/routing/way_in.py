@@ -8,7 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from edge.config import Config
-from edge.decide.routing.way_in import WayInJudge, dead_addresses, describe_dead
+from edge.decide.routing.way_in import DEAD_AFTER_S, WayInJudge, dead_addresses, describe_dead
 from edge.gossip import GossipNode
 from edge.http.request import READY_PATH
 from edge.model import GossipEvent, Status, UrgentEvent, WayIn, host_of, is_ip_address
@@ -18,7 +18,7 @@ from edge.node.member_queries import MemberQueries, is_serving
 from edge.public.routing.agent import Agent
 
 EVERY_S = 2.0
-_AGAIN_S = 0.5  # after a first failure
+_AGAIN_S = 0.5  # while a failure is new
 _LOOKUP_EVERY_S = 30.0
 _REPORT_EVERY_S = 0.5
 _QUESTION = "zone-address"
@@ -55,17 +55,15 @@ class WayInMonitor:
             if self.not_ready():  # then the address may only lack nodes
                 failed = dict.fromkeys(failed, False)
                 self._judge.failing_since.clear()
+            lacks_balancers = bool(self.config.public.agent_bind) and not any(self.agent.balancers().values())
             self.report = self._judge.on_round(
                 failed,
                 results.keys() - failed.keys(),
                 self.gossip.view(),
                 (began, time.monotonic()),
-                lacks_balancers=bool(self.config.public.agent_bind)
-                and not any(self.agent.balancers().values()),
+                lacks_balancers=lacks_balancers,
             )
-            is_new = any(
-                began - self._judge.failing_since[ip] < 2 * EVERY_S for ip in failed.keys() - self._judge.dead
-            )
+            is_new = any(began - since < DEAD_AFTER_S for since in self._judge.failing_since.values())
             await asyncio.sleep(began + (_AGAIN_S if is_new else EVERY_S) - time.monotonic())
 
     async def tell(self) -> None:
