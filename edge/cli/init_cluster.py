@@ -24,7 +24,7 @@ def _print_changes(written: Written, out: Path) -> None:
     cluster, changes, removed = written
     lines = {name: _describe(change) for name, change in changes.items()}
     for name in removed:
-        lines[name] = f"removed: after the others, run `sudo {UNINSTALL.name}` there, and delete its folders"
+        lines[name] = f"removed: first run `sudo {UNINSTALL.name}` there; then delete its folders"
     for name, line in lines.items():
         click.echo(f"{name:{max(map(len, lines))}}  {line}")
     if hosts := [

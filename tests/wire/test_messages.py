@@ -15,6 +15,7 @@ from edge.model import (
     Member,
     PlaceQuality,
     Status,
+    WayIn,
 )
 from edge.wire import messages as m
 from edge.wire.errors import DecodeError
@@ -145,6 +146,10 @@ ENCODED_RECORD = b'[4,["pune",7,0,"10.0.0.1",7700,"","","","","",{},"",0'
         (
             m.encode_row(replace(ROW, load=replace(ROW.load, bandwidth_kbps=9, bandwidth_source=1))),
             b'["pune",7,[1,2,3,4,5,6,0,9,0,1],0]',
+        ),
+        (
+            m.encode_row(replace(ROW, load=replace(ROW.load, way_in=WayIn(0, ("192.0.2.1",))))),
+            b'["pune",7,[1,2,3,4,5,6,0,0,0,0,[0,["192.0.2.1"]]],0]',
         ),
         (m.encode(m.Claim("pune", 7, Status.SUSPECT, "delhi")), b'[5,"pune",7,1,"delhi"]'),
         (m.encode_record(RECORD), ENCODED_RECORD + b"]]"),

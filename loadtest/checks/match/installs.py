@@ -80,9 +80,9 @@ async def add_and_remove_host(scene: Scene) -> None:
         expect(playlist.startswith("#EXTM3U"), f"{SPARE.name} does not serve a viewer with a new token")
         await spare.run("edge doctor")
         join_key = await spare.ask("cat /etc/edge/join.key")
+    await spare.run("edge-uninstall && rm -r edge-host")
     for host in (*BALANCERS, *NODES):
         await deployment.install_folder(host)
-    await spare.run("edge-uninstall && rm -r edge-host")
     await deployment.forget_folder(SPARE)
     await _expect_as_before(spare, before)
     members = json.loads(await deployment.get(scene.host, "/v1/members"))["members"]
