@@ -5,6 +5,7 @@ must have, in the step that says what to do. Empty these tables after a release.
 """
 
 CHANGES = {
+    "argument 1 of edge doctor": "`edge doctor` needs no URL",
     "setting.node.capacity": "`node.capacity`",
     "setting.monsoon.ladder_kbps": "`monsoon.ladder_kbps = 800`",
     "setting.steering.enabled": "`steering.enabled`",
