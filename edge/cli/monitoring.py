@@ -59,7 +59,9 @@ def monitoring(
     """
     if not _JOB.fullmatch(job):
         raise ConfigError("--job", f"{job!r} is not the name of a job", "use letters, digits and ._/-")
-    if [files.check_alertmanager(url, "--alertmanager") for url in alertmanagers] and not scrape:
+    for url in alertmanagers:
+        files.check_alertmanager(url, "--alertmanager")
+    if alertmanagers and not scrape:
         raise ConfigError("--alertmanager", "needs --scrape", "add that, or name it in your own Prometheus")
     folder = Path(directory).absolute()
     runbook_url = runbook_url or admin + files.RUNBOOK_PATH

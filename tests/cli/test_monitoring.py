@@ -109,3 +109,13 @@ async def test_mistakes_write_no_file(tmp_path, monkeypatch, arguments, message)
     result = await run_edge("monitoring", *(one.replace("{port}", str(reserve_port())) for one in arguments))
     assert (result.exit_code, [path.name for path in tmp_path.iterdir()]) == (2, ["file"])
     assert message in result.output
+
+
+async def test_alertmanager_gets_the_alerts(running, tmp_path):
+    node = await running.start("a")
+    flags = (str(tmp_path), "--alertmanager=https://alerts.test/main", f"--admin={node.member.admin}")
+    assert "--alertmanager: needs --scrape" in (await run_edge("monitoring", *flags)).output
+    await run_edge("monitoring", *flags, "--scrape")
+    assert read_yaml(tmp_path / "edge-prometheus.yaml")["alerting"]["alertmanagers"] == [
+        {"scheme": "https", "path_prefix": "/main", "static_configs": [{"targets": ["alerts.test"]}]}
+    ]

@@ -137,21 +137,17 @@ def describe_balancers(event: ScheduledEvent, view: ClusterView, capacity: Clust
     Nodes cannot measure a balancer before it is full, so these are figures to compare with its machine.
     """
     shares = zone_shares(event, capacity)
-    lines = {}
-    for node in view.nodes:
-        zone = node.member.zone
-        if node.member.zone_url and node.takes_viewers and (active := node.way_in.addresses):
-            viewers = shares.get(zone, 0.0) * event.peak
-            each = f"{_abbreviate(math.ceil(viewers / active))} viewers"
-            after_loss = _abbreviate(
-                math.ceil(viewers * min(active, 2) / active)
-            )  # one successor takes an address
-            lines[zone] = f"{zone}: 1 active balancer carries {each}"
-            if active > 1:
-                lines[zone] = (
-                    f"{zone}: {active} active balancers carry {each} each, and one {after_loss} if another is lost"
-                )
-    return sorted(lines.values())
+    serving = (node for node in view.nodes if node.member.zone_url and node.takes_viewers)
+    active = {node.member.zone: node.way_in.addresses for node in serving if node.way_in.addresses}
+    lines = []
+    for zone, count in sorted(active.items()):
+        each = math.ceil(shares.get(zone, 0.0) * event.peak / count)
+        if count == 1:
+            lines.append(f"{zone}: 1 active balancer carries {_abbreviate(each)} viewers")
+        else:  # one successor takes all viewers of an address
+            usual = f"{zone}: {count} active balancers carry {_abbreviate(each)} viewers each"
+            lines.append(f"{usual}, and one {_abbreviate(2 * each)} if another is lost")
+    return lines
 
 
 def check_zones(
