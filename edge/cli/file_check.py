@@ -45,8 +45,9 @@ def check_files(config: Config) -> Checked:
     _check_identity(config)
     if config.log.access_path:
         check_path(config.log.access_path, "log.access_path")
-    if disk := config.cache.disk_path:
-        _check_folder(pathlib.Path(disk).absolute(), "cache.disk_path")
+    disk = config.cache.disk_path
+    if os.path.lexists(disk) and not os.access(disk, os.W_OK):  # systemd may create a missing one
+        raise ConfigError("cache.disk_path", f"{disk} cannot be written", "give it to the node's user")
     if config.dns.records_file:
         read_records(config.dns)
     parse_handlers(config.node.event_handlers)
@@ -61,11 +62,6 @@ def check_files(config: Config) -> Checked:
     for warning in locator.warnings(Sites(zones, regions, providers), is_whole_cluster=False):
         log.warning("%s", warning)
     return Checked(len(services.table.services), len(cdns.configured))
-
-
-def _check_folder(folder: pathlib.Path, field: str) -> None:
-    if not os.access(next(path for path in (folder, *folder.parents) if os.path.lexists(path)), os.W_OK):
-        raise ConfigError(field, f"{folder} cannot be written", "create it, and give it to the node's user")
 
 
 def _check_identity(config: Config) -> None:

@@ -76,7 +76,11 @@ async def test_host_is_as_before_after_failed_installs_and_after_uninstalling(ho
     before = await host.snapshot()
     for description, edit, reason in (
         (NODE, "sed -i 's/^version=.*/version=9.9/' edge-host/install", "this folder is for edge 9.9"),
-        (NODE + '[settings]\ncache.disk_path = "/srv/cache"', "true", "/srv/cache cannot be written"),
+        (
+            NODE + '[settings]\ncache.disk_path = "/srv/cache"',
+            "mkdir /srv/cache",
+            "/srv/cache cannot be written",
+        ),
         # This fails last, when the node and HAProxy run already.
         (NODE + BALANCER, "sed -i 's/virtual_ipaddress/lost/' edge-host/etc/keepalived/*", "keepalived"),
     ):
