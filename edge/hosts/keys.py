@@ -43,14 +43,14 @@ def keys_of(cluster: Cluster, out: Path) -> dict[str, bytes]:
 
 
 def _join_key(cluster: Cluster, out: Path) -> bytes:
-    """The present one, unless a host has it that is no longer a node. That host must not get later keys."""
+    """The present join key; or a new one if a removed node has it, because that host must not get later keys."""
     file = out / KEYS_FOLDER / JOIN_KEY
     key = read_text(str(file), "DIRECTORY").encode() if file.exists() else b""
     copies = (
         copy for copy in out.glob(f"*/etc/edge/{JOIN_KEY}") if copy.parents[2].name not in cluster.nodes
     )
-    is_spread = any(read_text(str(copy), "DIRECTORY").encode() == key for copy in copies)
-    return key if key and not is_spread else f"{new_gossip_key()}\n".encode()
+    is_leaked = any(read_text(str(copy), "DIRECTORY").encode() == key for copy in copies)
+    return key if key and not is_leaked else f"{new_gossip_key()}\n".encode()
 
 
 def read_certificate(cluster: Cluster, folder: Path) -> bytes:

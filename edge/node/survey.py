@@ -22,7 +22,7 @@ SURVEY_MAX_S = 9.0
 VERSION = "the version"
 CLUSTER_KEYS = "the cluster's keys"
 SIGNING_KEYS = "the signing keys"
-# If these differ, a viewer whom another node takes over is refused there, or sent back.
+# These must be equal on all nodes. Otherwise a viewer who fails over to another node may be refused or redirected.
 _SHARED_SETTINGS = (
     "cache.shield_zone",
     "dns.domain",

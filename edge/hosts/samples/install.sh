@@ -33,7 +33,7 @@ get() { curl --silent --globoff --noproxy '*' --insecure --max-time 3 "$@"; }
 
 log_of() { echo && journalctl --unit "$1" --since "$began" --output cat | tail -n 8; }
 
-# The node may change what is in /etc/edge, for example into a link. So root never reads or writes there itself.
+# The node may change what is in /etc/edge, for example into a link. So root never follows a path there itself.
 as() {
   user=$1
   shift
