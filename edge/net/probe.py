@@ -19,7 +19,7 @@ _LOOKUP_S = 5.0
 class Probe(Struct, frozen=True):
     """The result of a probe."""
 
-    problem: str = ""  # empty: a viewer would get in
+    has_failed: bool  # a viewer would not get in
     validity: tuple[float, float] | None = None  # when the certificate begins and ends, Unix time
 
 
@@ -50,17 +50,11 @@ async def probe(url: str, ip: str) -> Probe:
                 answer = b""
                 while piece := await reader.read(_ANSWER_MAX_BYTES - len(answer)):
                     answer += piece
-    except (OSError, ValueError) as error:
-        return Probe(
-            "refuses connections" if isinstance(error, ConnectionRefusedError) else "gives no answer",
-            validity,
-        )
-    status = answer.partition(b" ")[2][:3]
-    if validity and validity[1] < time.time():
-        return Probe("has an expired certificate", validity)
-    if status == b"200" or answer.endswith(b"\r\n\r\ndraining\n"):
-        return Probe("", validity)
-    return Probe(f"answers {int(status)}" if status.isdigit() else "gives no answer", validity)
+    except OSError, ValueError:
+        return Probe(has_failed=True, validity=validity)
+    is_ready = answer.partition(b" ")[2].startswith(b"200") or answer.endswith(b"\r\n\r\ndraining\n")
+    has_expired = validity is not None and validity[1] < time.time()
+    return Probe(has_expired or not is_ready, validity)
 
 
 async def negotiate(url: str, ip: str) -> str | None:

@@ -51,7 +51,7 @@ class WayInMonitor:
             began = time.monotonic()
             results = dict(zip(addresses, await asyncio.gather(*map(self._probe, addresses)), strict=True))
             self.probes = {ip: best for ip, (best, _) in results.items()}
-            failed = {ip: is_confirmed for ip, (best, is_confirmed) in results.items() if best.problem}
+            failed = {ip: is_confirmed for ip, (best, is_confirmed) in results.items() if best.has_failed}
             if self.not_ready():  # then the address may only lack nodes
                 failed = dict.fromkeys(failed, False)
                 self._judge.failing_since.clear()
@@ -96,8 +96,8 @@ class WayInMonitor:
         """The best result for an address, and whether others have tried it too. They do after a failure here."""
         member = self.gossip.member
         own = probes.probe(member.zone_url + READY_PATH, ip)
-        if ip not in self.probes or not self.probes[ip].problem:
-            if not (result := await own).problem:
+        if ip not in self.probes or not self.probes[ip].has_failed:
+            if not (result := await own).has_failed:
                 return result, True
             own = asyncio.sleep(0, result)
         others = list(filter(is_serving, self.queries.others()))
@@ -109,7 +109,7 @@ class WayInMonitor:
             own, self.queries.ask(helpers, _QUESTION, f"{member.name}/{ip}", Probe, PROBE_S + 0.5)
         )
         is_alone = sum(node.member.status is not Status.LEFT for node in self.gossip.view().nodes) == 1
-        best = next((answer for answer in answers.values() if not answer.problem), result)
+        best = next((answer for answer in answers.values() if not answer.has_failed), result)
         return best, bool(answers) or is_alone
 
     async def _probe_for(self, argument: str) -> Probe:
@@ -117,5 +117,5 @@ class WayInMonitor:
         name, _, ip = argument.rpartition("/")
         node = self.gossip.view().node(name)
         if not (node and node.member.zone_url and is_ip_address(ip)):
-            return Probe("is not known")
+            return Probe(has_failed=True)
         return await probes.probe(node.member.zone_url + READY_PATH, ip)
