@@ -27,7 +27,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .NOTPARALLEL:
 .DELETE_ON_ERROR:
 .PHONY: help install install-loadtest run monitoring test integration sim check tools ci nightly bench comparison speed swarm fuzz soak match chart metrics settings
-.PHONY: dist archives release releasable image loadtest-image image-test e2e e2e-smoke e2e-kind try-kubernetes clean lock
+.PHONY: dist archives release releasable image images loadtest-image image-test e2e e2e-smoke e2e-kind try-kubernetes try-match clean lock
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "make %-16s %s\n", $$1, $$2 }' Makefile
@@ -39,8 +39,11 @@ install-loadtest: $(VENV)/.installed-dev  ## the same, and what `edge loadtest` 
 run: $(VENV)/.installed  ## the demo: eight cities, a live stream, viewers and the live page
 	@$(BIN)/edge demo $(ARGS)
 
-try-kubernetes:  ## the chart on a kind or minikube cluster of its own: a stream, the live page, Grafana (ARGS=--help)
+try-kubernetes:  ## three cities on a kind or minikube cluster of its own: a stream, the live page, Grafana (ARGS=--help)
 	@$(HOST_PYTHON) manifests/try_kubernetes.py $(ARGS)
+
+try-match:  ## a match with a peak on that cluster, and its reports (ARGS='--cut pune'; ARGS=--help)
+	@$(HOST_PYTHON) manifests/try_match.py $(ARGS)
 
 monitoring: $(VENV)/.installed-dev  ## run Prometheus with the alerts next to `make run`; needs prometheus
 	@$(BIN)/python .ci/monitor.py $(ARGS)
@@ -72,7 +75,7 @@ check: $(VENV)/.installed-dev  ## format, lint, types, layers, lock files
 	@$(BIN)/ruff format --check
 	@$(BIN)/ruff check
 	@$(BIN)/python tests/code_rules.py
-	@$(BIN)/mypy $(PACKAGES) manifests/try_kubernetes.py .ci/image.py
+	@$(BIN)/mypy $(PACKAGES) manifests/try_kubernetes.py manifests/try_match.py .ci/image.py
 	@$(BIN)/lint-imports --no-logo
 	@! grep -nE '://|^ *-(i|f|-[a-z-]*(index|find-links|host))' requirements*.lock loadtest/requirements.lock \
 	  || { echo 'a lock file names a registry: see the lines above; `make lock` writes it without'; exit 1; }
@@ -123,14 +126,17 @@ releasable:
 	@command -v gh >/dev/null || { echo "gh is missing: install GitHub's command line" >&2; exit 2; }
 	@! gh release view "$$TAG" >/dev/null 2>&1 || { echo "$$TAG is released already: use a new version" >&2; exit 2; }
 
-release: releasable dist archives image  ## publish image and chart at REGISTRY, and a release on GitHub (TAG=v1.2.3); needs skopeo and gh
+release: releasable dist archives images  ## publish image and chart at REGISTRY, and a release on GitHub (TAG=v1.2.3); needs skopeo and gh
 	@$(BIN)/python .ci/publish.py
 	gh release create "$$TAG" --verify-tag --title "$$TAG" --notes-file dist/NOTES.md dist/edge* dist/SHA256SUMS
 
 image:  ## the container image and its bill of materials, in build/; needs docker, podman or buildah
 	@$(HOST_PYTHON) .ci/image.py
 
-loadtest-image:  ## the same, and an image for `edge loadtest`, for manifests/loadtest
+images:  ## the images of a release, for x86-64 and ARM; the builder must emulate the other kind
+	@for arch in amd64 arm64; do ARCH=$$arch $(HOST_PYTHON) .ci/image.py || exit; done
+
+loadtest-image:  ## `make image`, and an image for `edge loadtest`, for manifests/loadtest
 	@$(HOST_PYTHON) .ci/image.py loadtest
 
 image-test: $(VENV)/.installed-dev  ## build the image twice with each builder, compare, and run it as a pod would; needs `make tools`
@@ -142,7 +148,7 @@ e2e: $(VENV)/.installed-dev loadtest-image  ## the chart on a real cluster: KUBE
 	$(E2E_LOAD) build/edge-loadtest-image.tar
 	@$(E2E_EXEC) $(BIN)/python -m pytest tests/kube $(ARGS)
 
-e2e-smoke: $(VENV)/.installed-dev  ## the trial, an update and a silent machine, on a cluster of E2E_CLUSTER (.ci/e2e)
+e2e-smoke: $(VENV)/.installed-dev  ## the trial, an update, three cities and a silent machine, on a cluster of E2E_CLUSTER (.ci/e2e)
 	@.ci/e2e smoke $(ARGS)
 
 e2e-kind:  ## `make e2e` on a kind cluster of its own, removed afterwards; needs kind, kubectl, helm and docker

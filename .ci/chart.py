@@ -1,7 +1,7 @@
 """Checks the chart with kubeconform, kube-score, helm-docs and kustomize, which are too slow for the test suite.
 
 `make chart ARGS=--write` first updates the generated files: the reference, the program's settings in the values schema,
-and the plain manifests. Needs Go; the tools are built in build/chart.
+the formats of texts, and the plain manifests. Needs Go; the tools are built in build/chart.
 """
 
 import argparse
@@ -31,6 +31,7 @@ from edge.config.values import FieldType  # noqa: E402
 from helm.render import CHART, CI, MANIFESTS, NEWEST, OLDEST, Where, render, values_of  # noqa: E402
 
 SCHEMA = CHART / "values.schema.json"
+FORMATS = CHART / "files/formats.json"  # see templates/values/_formats.tpl
 # Settings that the chart derives from other values, so that `config` does not accept them.
 CHART_SETTINGS = {
     "node": {"name", "cluster"},
@@ -45,6 +46,10 @@ CHART_SETTINGS = {
 for _port in ("public", "admin"):
     CHART_SETTINGS[_port] |= {f"tls_{name}" for name in ("cert_file", "key_file", "ca_file", "peer_name")}
 QUANTITY = "^[0-9.][0-9A-Za-z.,_/% ]*$"  # the program checks the unit
+_BYTE = "(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])"
+_IPV4 = rf"{_BYTE}(\.{_BYTE}){{3}}(/(3[0-2]|[12]?[0-9]))?"
+_IPV6 = "([0-9A-Fa-f]{0,4}:){2,8}[0-9A-Fa-f.]*(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?"
+NETWORK, A_NETWORK = f"({_IPV4}|{_IPV6})", "a network such as 203.0.113.0/24"
 HEAD = (
     "# Generated from helm/edge with manifests/plain-values.yaml by `make chart ARGS=--write`. Do not edit.\n"
 )
@@ -221,12 +226,44 @@ def field_schema(field: FieldType) -> dict[str, Any]:
         found.pop("examples", None)  # they are written as for a flag
     if found.get("type") in ("integer", "number"):
         # Text may have a unit, such as 10s; the limits are for numbers.
-        found |= {"type": [found["type"], "string"], "pattern": QUANTITY}
+        found |= {"type": [found["type"], "string"]} | text_schema(
+            QUANTITY, "a number, with or without a unit"
+        )
+    if "pattern" in found:
+        found |= text_schema(found.pop("pattern"), found["title"], *found.get("examples", [])[:1])
     if field.section == "services" and field.name in ITEMS:
-        found["items"]["pattern"] = f"^({ITEMS[field.name][0].pattern})$"
+        pattern, noun, example = ITEMS[field.name]
+        found["items"] |= text_schema(f"^({pattern.pattern})$", f"a {noun}", example)
     if field.path == "services.origins":
-        found["items"]["pattern"] = ORIGIN_URL.removesuffix("$") + " *(;.*)?$"
+        pattern = ORIGIN_URL.removesuffix("$") + " *(;.*)?$"
+        found["items"] |= text_schema(pattern, "a URL without a path", "https://origin.example.com")
+    if field.path == "routing.trusted_proxies":
+        found["items"] |= text_schema(f"^{NETWORK}$", f"an address, or {A_NETWORK}")
+    if field.path in ("services.allow", "services.deny"):
+        found["items"] |= text_schema(f"^([A-Za-z]{{2}}|{NETWORK})$", f"a country such as IN, or {A_NETWORK}")
     return found
+
+
+def text_schema(pattern: str, right: str, example: str = "") -> dict[str, str]:
+    """The schema of a text with a certain form. `right` completes the sentence "write …"."""
+    return {"x-pattern": pattern, "title": f"{right}, such as {example}" if example else right}
+
+
+def formats(node: dict[str, Any], root: dict[str, Any]) -> dict[str, Any]:
+    """The patterns in a part of the schema `root`, as a tree like the values."""
+    if "$ref" in node:
+        _, group, name = node["$ref"].split("/")
+        node = root[group][name]
+    each = node.get("items") or node.get("additionalProperties")
+    fields = {name: formats(field, root) for name, field in node.get("properties", {}).items()}
+    found = {
+        "fields": {name: field for name, field in fields.items() if field},
+        "each": isinstance(each, dict) and formats(each, root),
+        "names": "propertyNames" in node and formats(node["propertyNames"], root),
+    }
+    if pattern := node.get("x-pattern"):
+        found |= {"pattern": pattern, "right": node["title"], "network": NETWORK in pattern}
+    return {key: value for key, value in found.items() if value}
 
 
 def strict_object(properties: dict[str, Any]) -> dict[str, Any]:
@@ -243,11 +280,17 @@ def generated() -> dict[Path, str]:
         "servicesByName": map_schema(service_fields(), SERVICES_MAX),
         "cdns": list_schema(cdn_fields(), CDNS_MAX),
     }
+    with_provider = text_schema(
+        f"^{NETWORK}( +[A-Za-z][A-Za-z0-9_-]*)?$", f"{A_NETWORK}, and optionally its provider"
+    )
+    zone = values["properties"]["zones"]["additionalProperties"]["properties"]
+    zone["networks"] = {"type": "array", "items": {"type": "string"} | with_provider}
     made = render(values_of(MANIFESTS / "plain-values.yaml"), Where(namespace="edge"))
     texts = {path: text for path, text in made.texts.items() if path.endswith(".yaml") and text.strip()}
     demo = {path for path in texts if "/demo/" in path}
     return {
         SCHEMA: json.dumps(values, indent=2, ensure_ascii=False) + "\n",
+        FORMATS: json.dumps(formats(values, values), indent=1, ensure_ascii=False) + "\n",
         MANIFESTS / "plain/edge.yaml": _plain(texts[path] for path in sorted(texts.keys() - demo)),
         MANIFESTS / "demo/demo.yaml": _plain(texts[path] for path in sorted(demo)),
     }

@@ -8,6 +8,8 @@ It writes to build/ (or $OUT):
 
 Variables:
 
+    ARCH                amd64 or arm64, if not that of this machine; the builder must be able to emulate it. The files
+                        then have it in their names, as in edge-image-arm64.tar
     EXTRA=tracing       include the libraries for docs/reference/monitoring.md
     BUILDER             docker, buildah or podman
     IMAGE               name of the image, such as registry.example/edge:1; LOADTEST_IMAGE likewise
@@ -80,7 +82,8 @@ def output_of(*command: str, timeout_s: float = QUERY_S) -> str | None:
 class Builder:
     """docker, buildah or podman."""
 
-    def __init__(self, out: Path) -> None:
+    def __init__(self, out: Path, arch: str) -> None:
+        self.platform = [f"--platform=linux/{arch}"] if arch else []
         wanted = os.environ.get("BUILDER")
         if wanted and wanted not in BUILDERS:
             raise BuildError(f"BUILDER is {wanted!r}; write docker, buildah or podman")
@@ -106,11 +109,11 @@ class Builder:
 
     def pull(self, image: str) -> bool:
         """Download an image; whether that worked."""
-        return output_of(*self._command, "pull", image, timeout_s=PULL_S) is not None
+        return output_of(*self._command, "pull", *self.platform, image, timeout_s=PULL_S) is not None
 
     def build(self, file: Path, image: str, time_s: str, *, context: Path = ROOT, **arguments: str) -> None:
         """Build an image whose files have the given time."""
-        options = [f"--build-arg={name}={value}" for name, value in arguments.items()]
+        options = [*self.platform, *(f"--build-arg={name}={value}" for name, value in arguments.items())]
         if self.name != "docker":
             options.append(f"--timestamp={time_s}")
         run(*self._command, "build", "--quiet", "--file", file, "--tag", image, *options, context)
@@ -141,7 +144,9 @@ def choose_base(builder: Builder, out: Path) -> str:
     base = wanted or default_of("BASE")
     if base != "debian" and (builder.pull(base) or builder.has(base)):
         return base
-    if wanted and wanted != "debian":
+    if base == "debian" and builder.platform:
+        raise BuildError("a base from Debian's packages is only for this machine; leave out ARCH or BASE")
+    if builder.platform or (wanted and wanted != "debian"):
         raise BuildError(f"the base {base} cannot be pulled; `{builder.name} pull {base}` says why")
     if not builder.has(DEBIAN_BASE):
         reason = "BASE is debian" if wanted else f"{base} cannot be pulled"
@@ -183,21 +188,24 @@ def main(with_loadtest: bool) -> None:
         raise BuildError(f"SOURCE_DATE_EPOCH is {time_s!r}; write seconds since 1970, such as 1767225600")
     image = os.environ.get("IMAGE") or f"localhost/edge:{default_of('VERSION')}"
     loadtest = os.environ.get("LOADTEST_IMAGE") or f"localhost/edge-loadtest:{default_of('VERSION')}"
-    builder = Builder(out)
+    if (arch := os.environ.get("ARCH", "")) not in ("", *image_archive.ARCHITECTURES):
+        raise BuildError(f"ARCH is {arch!r}; write amd64 or arm64")
+    suffix = f"-{arch}" if arch else ""
+    builder = Builder(out, arch)
     base = choose_base(builder, out)
     print(output_of(sys.executable, ".ci/fetch_hls.py", timeout_s=PULL_S) or "", end="")
     with authorities_of_this_machine():
         print(f"building {image} with {builder.name} on {base}")
         extra = os.environ.get("EXTRA", "")
         builder.build(ROOT / "Containerfile", image, time_s, BASE=base, EXTRA=extra, FILE_TIME_S=time_s)
-        builder.save(image, out / "edge-image.tar")
+        builder.save(image, out / f"edge-image{suffix}.tar")
         if with_loadtest:
             print(f"building {loadtest}")
             builder.build(ROOT / "loadtest/Containerfile", loadtest, time_s, EDGE=image, FILE_TIME_S=time_s)
-            builder.save(loadtest, out / "edge-loadtest-image.tar")
+            builder.save(loadtest, out / f"edge-loadtest-image{suffix}.tar")
             builder.tidy(loadtest)
     builder.tidy(image)
-    image_archive.main(out / "edge-image.tar", out / "edge-image.sbom.json")
+    image_archive.main(out / f"edge-image{suffix}.tar", out / f"edge-image{suffix}.sbom.json")
 
 
 if __name__ == "__main__":

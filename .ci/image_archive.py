@@ -9,6 +9,7 @@ import tarfile
 import zlib
 from concurrent.futures import ThreadPoolExecutor
 
+ARCHITECTURES = ("amd64", "arm64")  # of a release
 SBOM_PATH = "opt/edge/sbom.json"
 CHUNK_BYTES = 1 << 20
 GZIP = b"\x1f\x8b"
@@ -19,6 +20,16 @@ def layers_of(archive: tarfile.TarFile) -> list[str]:
     manifest = archive.extractfile("manifest.json")
     assert manifest is not None
     return [str(layer) for layer in json.load(manifest)[0]["Layers"]]
+
+
+def architecture_of(path: pathlib.Path) -> str:
+    """For which processors the image is."""
+    with tarfile.open(path) as archive:
+        manifest = archive.extractfile("manifest.json")
+        assert manifest is not None
+        config = archive.extractfile(json.load(manifest)[0]["Config"])
+        assert config is not None
+        return str(json.load(config)["architecture"])
 
 
 def compressed_bytes(path: pathlib.Path, layer: str) -> int:

@@ -1,6 +1,6 @@
-"""Pushes the image of `make image` and the chart of `make dist` to a registry. Needs skopeo.
+"""Pushes the images of `make images` and the chart of `make dist` to a registry. Needs skopeo.
 
-The image's bill of materials and its digest are added to dist/. Variables:
+The images get one name. Its digest and their bills of materials are added to dist/. Variables:
 
     TAG                 of the release, such as v1.2.3
     REGISTRY            host and path, such as registry.example.com/video; gets edge:1.2.3 and charts/edge:1.2.3
@@ -13,16 +13,19 @@ import subprocess
 import sys
 import tarfile
 import tempfile
+from hashlib import sha256
 from pathlib import Path
 
 import helm_python
 import yaml
-from image_archive import sbom_of
+from image_archive import ARCHITECTURES, architecture_of, sbom_of
 from version import ROOT, read_version
 
 from dist import OUT, check_registry, check_release, write_checksums  # isort: skip  # also the name of a folder
 
-ARCHIVE = ROOT / "build/edge-image.tar"
+ARCHIVES = {arch: ROOT / f"build/edge-image-{arch}.tar" for arch in ARCHITECTURES}
+INDEX = "application/vnd.oci.image.index.v1+json"
+REFERENCE = "org.opencontainers.image.ref.name"  # names an image in an OCI layout
 PUSH_S = 900
 
 
@@ -37,13 +40,16 @@ def skopeo(*arguments: str, text: str = "") -> None:
         sys.exit(f"`skopeo {arguments[0]}` failed; check REGISTRY, REGISTRY_USER and REGISTRY_PASSWORD")
 
 
-def read_sbom(version: str) -> bytes:
-    """The image's bill of materials; exits if the image is missing or has another version."""
-    if not ARCHIVE.exists():
-        sys.exit(f"{ARCHIVE} is missing; run `make image`")
-    sbom = sbom_of(ARCHIVE)
+def read_sbom(arch: str, version: str) -> bytes:
+    """An image's bill of materials; exits if the image is missing, or has another architecture or version."""
+    archive = ARCHIVES[arch]
+    if not archive.exists():
+        sys.exit(f"{archive} is missing; run `make images`")
+    if (found := architecture_of(archive)) != arch:
+        sys.exit(f"{archive} is for {found}; use a base image that also exists for {arch}")
+    sbom = sbom_of(archive)
     if (found := json.loads(sbom)["metadata"]["component"]["version"]) != version:
-        sys.exit(f"{ARCHIVE} has version {found}, not {version}; run `make image`")
+        sys.exit(f"{archive} has version {found}, not {version}; run `make images`")
     return sbom
 
 
@@ -54,6 +60,21 @@ def check_chart(chart: Path, registry: str) -> None:
             if yaml.safe_load(packed.extractfile("edge/values.yaml"))["image"]["registry"] == registry:
                 return
     sys.exit(f"{chart} is not built for this registry; run `make dist REGISTRY={registry}`")
+
+
+def combine(layout: Path) -> str:
+    """Write an OCI layout with an index of all images. Return its name for skopeo, which cannot make an index."""
+    for arch, archive in ARCHIVES.items():
+        skopeo("copy", "--quiet", f"docker-archive:{archive}", f"oci:{layout}:{arch}")
+    listing = json.loads((layout / "index.json").read_text("utf-8"))
+    for image in listing["manifests"]:
+        image["platform"] = {"os": "linux", "architecture": image.pop("annotations")[REFERENCE]}
+    index = json.dumps(listing | {"mediaType": INDEX}).encode()
+    digest = sha256(index).hexdigest()
+    (layout / "blobs/sha256" / digest).write_bytes(index)
+    entry = {"mediaType": INDEX, "digest": f"sha256:{digest}", "size": len(index)}
+    (layout / "index.json").write_text(json.dumps(listing | {"manifests": [entry]}), "utf-8")
+    return f"oci:{layout}"
 
 
 def push(image: str, chart: Path, registry: str) -> str:
@@ -67,8 +88,8 @@ def push(image: str, chart: Path, registry: str) -> str:
                 "login", *options, registry.partition("/")[0], text=os.environ.get("REGISTRY_PASSWORD", "")
             )
         digest = Path(folder, "digest")
-        options = (f"--authfile={login}", f"--digestfile={digest}", "--quiet")
-        skopeo("copy", *options, f"docker-archive:{ARCHIVE}", f"docker://{image}")
+        options = ("--all", f"--authfile={login}", f"--digestfile={digest}", "--quiet")
+        skopeo("copy", *options, combine(Path(folder, "images")), f"docker://{image}")
         try:
             with helm_python.RegistryClient(credentials_file=login) as client:
                 helm_python.push(chart, f"oci://{registry}/charts", client=client)
@@ -86,7 +107,8 @@ def main() -> None:
     check_registry(registry)
     check_release(os.environ.get("TAG", ""), version)
     check_chart(chart, registry)
-    (OUT / f"edge-{version}.sbom.json").write_bytes(read_sbom(version))
+    for arch in ARCHIVES:
+        (OUT / f"edge-{version}-{arch}.sbom.json").write_bytes(read_sbom(arch, version))
     digest = push(image, chart, registry)
     (OUT / f"edge-{version}.image.txt").write_text(f"{image}@{digest}\n", "utf-8")
     write_checksums()

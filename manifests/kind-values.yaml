@@ -1,18 +1,12 @@
-# Values for `make try-kubernetes`, on kind or minikube: a live stream with viewers, Prometheus and Grafana.
-demo:
-  origin:
-    enabled: true
-  viewers:
-    count: 60
-  monitoring:
-    enabled: true
+# Values for `make try-kubernetes`, on kind or minikube: three cities, a live stream, Prometheus and Grafana.
+domain: localhost:30080 # a forwarded port; browsers also find mumbai.localhost there
+zones:
+  mumbai: {nodes: 1}
+  pune: {nodes: 1}
+  delhi: {nodes: 1}
 config:
-  node:
-    capacity: 50 # so that these viewers are a visible load, which two pods can carry
-public:
-  # Players are redirected to these ports of your machine, which try_kubernetes.py forwards to the pods.
-  advertise: template
-  template: http://127.0.0.1:3000{ordinal}
-  podService: # for the simulated viewers, who are inside the cluster
-    type: ClusterIP
-    externalDns: false
+  admission:
+    kbps: 20000 # as if each city had a thin link, so that a hundred viewers are a peak
+demo:
+  origin: {enabled: true}
+  monitoring: {enabled: true}

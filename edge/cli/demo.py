@@ -10,7 +10,6 @@ from edge.cli.service import run_service
 from edge.demo.audience import run_viewers
 from edge.demo.supervisor import DemoSettings, run_demo
 from edge.demo.viewers import ViewerSettings
-from edge.model import Address
 from edge.player.viewer import GC_THRESHOLDS
 
 _VIEWERS_STOP_S = 3.0
@@ -62,12 +61,6 @@ def demo(viewers: int, seed: int, arrive_s: float, browser: bool) -> None:
 @click.option(
     "--faults-url", default="", metavar="URL", help="Says which providers of the demo have a fault."
 )
-@click.option(
-    "--connect-to",
-    multiple=True,
-    metavar="HOST:PORT=HOST:PORT",
-    help="Send the requests for the first address to the second.",
-)
 @click.option("--exit-with-parent", is_flag=True)
 def demo_viewers(
     nodes: tuple[str, ...],
@@ -77,7 +70,6 @@ def demo_viewers(
     arrive_s: float,
     match_url: str,
     faults_url: str,
-    connect_to: tuple[str, ...],
     exit_with_parent: bool,
 ) -> None:
     """Simulated viewers that really fetch playlists and segments; prints counts as JSON lines."""
@@ -89,10 +81,6 @@ def demo_viewers(
         shares={zone: float(share) for zone, _, share in (text.partition("=") for text in shares)},
         match_url=match_url,
         faults_url=faults_url,
-        connect_to={
-            address: Address.parse(other, "--connect-to")
-            for address, _, other in (text.partition("=") for text in connect_to)
-        },
     )
 
     async def work(stop: asyncio.Event) -> None:

@@ -8,8 +8,8 @@ class KubernetesConfig:
     """What the node uses the Kubernetes API for."""
 
     discovery: bool = setting(
-        "Find seeds, this node's zone and deleted pods through the Kubernetes API (true or false). Seeds by "
-        "DNS work without it.",
+        "Find seeds, deleted pods and the default of node.zone through the Kubernetes API (true or false). "
+        "Seeds by DNS work without it.",
         default=False,
     )
     namespace: str = setting(

@@ -13,7 +13,7 @@ from edge.demo.cluster import fetch
 from edge.demo.providers import ProviderPaths, subscribe
 from edge.demo.viewers import DemoViewer, ViewerContext, ViewerSettings, ViewerTotals
 from edge.http_client import create_client
-from edge.model import Address, ConfigError
+from edge.model import ConfigError
 
 REPORT_EVERY_S = 2.0
 _STEP_S = 0.25
@@ -83,9 +83,8 @@ async def run_viewers(
     counts = ViewerTotals()
     connector = aiohttp.TCPConnector(limit=_CONNECTIONS)
     paths = ProviderPaths(settings.nodes)
-    middlewares = (paths.send, _connect_to(settings.connect_to))
     async with (
-        create_client(connector=connector, timeout=_TIMEOUT, middlewares=middlewares) as session,
+        create_client(connector=connector, timeout=_TIMEOUT, middlewares=(paths.send,)) as session,
         asyncio.TaskGroup() as group,
     ):
         audience = Audience(ViewerContext(settings, session, counts), group)
@@ -98,19 +97,6 @@ async def run_viewers(
             task.cancel()
         audience.resize(0)
     return counts
-
-
-def _connect_to(addresses: Mapping[str, Address]) -> aiohttp.ClientMiddlewareType:
-    """Sends requests to other addresses, also after redirects. Responses keep their URL, as with curl's option."""
-
-    async def send(
-        request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
-    ) -> aiohttp.ClientResponse:
-        if address := addresses.get(f"{request.url.host}:{request.url.port}"):
-            request.url = request.url.with_host(address.host).with_port(address.port)
-        return await handler(request)
-
-    return send
 
 
 async def _arrive(settings: ViewerSettings) -> AsyncIterator[int]:

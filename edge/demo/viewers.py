@@ -16,7 +16,6 @@ from dataclasses import dataclass, field
 import aiohttp
 from yarl import URL
 
-from edge.model import Address
 from edge.player import viewer as player
 from edge.player.access import Access, Ticket
 from edge.player.counts import Counts
@@ -48,8 +47,6 @@ class ViewerSettings:
     shares: Mapping[str, float] = field(default_factory=dict)  # of the viewers by zone; empty: equal shares
     match_url: str = ""  # says how many of `viewers` watch at the moment; empty: all, after `arrive_s`
     faults_url: str = ""  # of the demo, whose cities the zones must be; empty: viewers have no providers
-    # Where to connect in place of the HOST:PORT of a URL, for addresses that only the user's machine can reach.
-    connect_to: Mapping[str, Address] = field(default_factory=dict)
 
 
 @dataclass(slots=True)

@@ -17,7 +17,7 @@ from edge.state.token_bucket import TokenBucket
 log = logging.getLogger(__name__)
 
 QUEUE_MAX = 16
-BURST = 10
+BURST = 25  # as for Kubernetes' own components
 INTERVAL_S = 30.0  # between Events after a burst: the API server stores each Event for an hour
 AGE_MAX_S = 600.0  # older Events are dropped
 RETRY_S = (1.0, 60.0)  # shortest and longest pause between attempts

@@ -24,10 +24,11 @@ from edge.kubernetes.events import EventType, EventWriter, Pod
 from edge.kubernetes.orders import OrdersConfigMap
 from edge.kubernetes.resources import ApiError
 from edge.kubernetes.watch import SliceWatcher
-from edge.model import Address, ConfigError, Durable, GossipEvent
+from edge.model import Address, ConfigError, Durable, GossipEvent, Status, UrgentEvent
 from edge.net.sockets import resolve
 from edge.net.tasks import TaskSupervisor
 from edge.state.orders.revocations import Revocations
+from edge.state.view import ClusterView
 
 if TYPE_CHECKING:
     from edge.kubernetes.api import Api
@@ -39,6 +40,16 @@ ZONE_WAIT_S = 2.0  # a pod appears in the EndpointSlices about a second after it
 DELETED_S = 60.0  # a deletion confirms suspicions for this time
 DELETED_MAX = 1024
 FLUSH_S = 1.0  # for sending the last Events at shutdown
+# The reason of the Kubernetes Event, by the kind of a node's event and whether that is urgent.
+_REASONS = {
+    ("conflict", True): "NameConflict",
+    ("partition", True): "Partition",
+    ("healed", False): "PartitionOver",
+    ("zone-address", True): "ZoneAddressDead",
+    ("zone-address", False): "ZoneAddressBack",
+    ("origin", True): "OriginDown",
+    ("origin", False): "OriginUp",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,6 +72,7 @@ class Kubernetes:
         self._node: AttachedNode | None = None
         self._orders: OrdersConfigMap | None = None
         self._deleted: dict[Address, float] = {}  # time of deletion, in this order
+        self._lost_zones: set[str] = set()
         self.pods = ServicePods(host, config.node_name)
         self.watch = SliceWatcher(api, config.service, self.pods, self._on_pods_changed)
         self.event_writer = EventWriter(api.create_event, self._pod)
@@ -137,13 +149,29 @@ class Kubernetes:
             self.event_writer.write(reason, message, type)
 
     def on_gossip_event(self, event: GossipEvent) -> None:
-        """Create an Event for a name conflict, and confirm the suspicion of a node whose pod was deleted."""
-        if event.kind == "conflict":
-            self.write("NameConflict", event.text, "Warning")
+        """Create Events for what operators must know, and confirm the suspicion of a node whose pod was deleted."""
+        is_urgent = isinstance(event, UrgentEvent)
+        if reason := _REASONS.get((event.kind, is_urgent)):
+            self.write(reason, event.text, "Warning" if is_urgent else "Normal")
+        may_be_back = self._lost_zones and event.kind in ("alive", "joined")
+        if self._node and (may_be_back or event.kind in ("unreachable", "island")):
+            self._report_zones(self._node.gossip.view())
         elif event.kind == "suspect" and self._deleted and self._node:
             suspect = self._node.gossip.view().node(event.node)
             if suspect and self._is_deleted(suspect.member.address):
                 asyncio.get_running_loop().call_soon(self._report_deleted, [suspect.member.address])
+
+    def _report_zones(self, view: ClusterView) -> None:
+        """A zone is lost when none of its nodes answers. One whose nodes have all shut down is not."""
+        cut_off = {zone for zone, _ in view.partition.lost_zones} if view.partition else set()
+        failed = {node.member.zone for node in view.nodes if node.member.status is Status.UNREACHABLE}
+        alive = {node.member.zone for node in view.alive}
+        lost = (cut_off | failed) - alive - {""}
+        for zone in sorted(lost - self._lost_zones):
+            self.write("ZoneLost", f"no node of the zone {zone} answers this pod", "Warning")
+        for zone in sorted(self._lost_zones & alive):
+            self.write("ZoneBack", f"the zone {zone} answers again")
+        self._lost_zones = (self._lost_zones | lost) - alive
 
     def _on_pods_changed(self, removed: list[Address]) -> None:
         if self._node is None:
@@ -204,13 +232,10 @@ async def connect_kubernetes(config: Config) -> AsyncIterator[Kubernetes | None]
 
 
 async def with_kubernetes_zone(config: Config, kubernetes: Kubernetes | None) -> Config:
-    """Replace `node.zone` by the zone from Kubernetes, if that is known."""
-    zone = await kubernetes.zone() if kubernetes else ""
-    if not zone or zone == config.node.zone:
+    """Take `node.zone` from Kubernetes, unless it is set."""
+    if config.node.zone or not kubernetes:
         return config
-    if config.node.zone:
-        log.info("kubernetes: using zone %s instead of node.zone = %s", zone, config.node.zone)
-    return dataclasses.replace(config, node=dataclasses.replace(config.node, zone=zone))
+    return dataclasses.replace(config, node=dataclasses.replace(config.node, zone=await kubernetes.zone()))
 
 
 def _complete_settings(config: Config) -> KubernetesConfig:

@@ -14,6 +14,7 @@ from yarl import URL
 from edge.config import TOKEN_FIELD
 from edge.http.marks import path_to_sign
 from edge.http_client import create_viewer_client
+from edge.model import Address
 from edge.player.requester import CmcdMode, with_query
 from edge.public.signing.container import claim_for_prefix
 from edge.public.signing.keys import Key, read_signing_key
@@ -33,6 +34,7 @@ class Access:
     headers: tuple[tuple[str, str], ...] = ()
     cookies: tuple[tuple[str, str], ...] = ()
     ca_file: str = ""  # trusted beside the system's authorities
+    connect_to: Address | None = None  # gets all requests, whatever their URL is
     keep_query: bool = False  # whether all requests get the query of the stream's URL
     cmcd: CmcdMode = "query"
     proxy_socket: str = ""  # of a local proxy that makes all connections; `VIEWER_HEADER` tells it whose
@@ -81,6 +83,7 @@ class Ticket:
         session = create_viewer_client(
             connector=connector,
             headers=headers,
+            middlewares=(functools.partial(_send_to, access.connect_to),) if access.connect_to else (),
             requote_redirect_url=False,
             timeout=aiohttp.ClientTimeout(),  # none: each request has those of its `LoadPolicy`
         )
@@ -92,6 +95,15 @@ class Ticket:
     def _fill(self, text: str) -> str:
         tokens = self.access.tokens or ("",)
         return text.replace("{city}", self.city).replace("{token}", tokens[self.place % len(tokens)])
+
+
+async def _send_to(
+    address: Address, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
+) -> aiohttp.ClientResponse:
+    """The request keeps its Host field and the name for TLS, and the response keeps its URL."""
+    request.server_hostname = request.url.raw_host
+    request.url = request.url.with_host(address.host).with_port(address.port)
+    return await send(request)
 
 
 @functools.cache

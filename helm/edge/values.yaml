@@ -8,7 +8,15 @@ global:
   # -- Names of pull secrets, added to `imagePullSecrets`.
   imagePullSecrets: []
 
-# -- Number of pods. Ignored if `autoscaling.enabled` is true.
+# -- The name that viewers use, such as live.example.com. The chart then creates an Ingress with proxies, unless `httpRoute` or
+# `service.type` names another way in. Write it as a URL if the port is unusual, or if TLS ends before the cluster.
+domain: ""
+# -- Secret with the certificate for the domain and the zones' hosts. It goes to the Ingress; without a controller, to the pods.
+# Default: no TLS.
+certificate: ""
+# -- Cities or sites, as a map from the name to [its fields](#zones). Each gets its own pods and address. Default: one pool of pods.
+zones: {}
+# -- Number of pods, in each zone that has no `nodes`. Ignored if `autoscaling.enabled` is true.
 replicas: 3
 
 # -- Name to use in place of the chart's name, in object names and labels.
@@ -137,11 +145,11 @@ public:
   # -- TCP port of the container.
   port: 7780
   # -- The zone address: the URL of the Ingress, Gateway or load balancer that leads to all pods of this release. Viewers
-  # stay there, and no segment is redirected. Default: viewers are redirected to single pods.
+  # stay there, and no segment is redirected. Default, unless `advertise` is set: `domain`, else the first host of the Ingress.
   zoneUrl: ""
-  # -- How viewers reach a single pod, without `zoneUrl`. `podIP`: by the pod's address, inside the cluster only. `template`:
-  # by a name for each pod, with a Service for each. `hostPort`: by a port on the pod's node.
-  advertise: podIP
+  # -- How viewers reach a single pod, without `zoneUrl`. `podIP`: by the pod's address. `template`: by a name for each pod,
+  # with a Service for each. `hostPort`: by a port on the pod's node. Default: `podIP` if viewers are inside the cluster.
+  advertise: ""
   # -- URL for `advertise: template`. Must contain {pod} or {ordinal}; can also contain {namespace}, {node} and {hostIP}.
   template: https://{pod}.edge.example.com
   hostPort:
@@ -186,9 +194,9 @@ public:
 
 # Routing by DNS: one name leads each viewer to a near release with room.
 dns:
-  # -- The domain that is delegated to the cluster, such as cdn.example.com. Needs `public.zoneUrl`. Default: off.
+  # -- The domain that is delegated to the cluster, such as cdn.example.com. Default: `domain` if `servers` are set, else off.
   domain: ""
-  # -- The IP addresses of this release's `public.zoneUrl`.
+  # -- The IP addresses of `public.zoneUrl`, in a release without `zones`.
   zoneAddresses: []
   # -- The IP addresses of all name servers, in the same order in all releases. If set, the pods answer queries.
   servers: []
@@ -239,7 +247,7 @@ discovery:
     # -- Read seeds, zones and deleted pods from the EndpointSlices of the headless Service. If false, the pods have no
     # service-account token and no Role, find each other by DNS, and know only the zone in `config.node.zone`.
     enabled: true
-    # -- Write Kubernetes Events about the pod when the cluster is partitioned or monsoon mode changes.
+    # -- Write [Kubernetes Events](#events) about partitions, lost zones, origins and monsoon mode.
     events: true
     # -- Read the zone from the label of the Kubernetes node. Creates a ClusterRole that can get nodes.
     nodeLabels: false
@@ -280,9 +288,9 @@ rbac:
   create: true
 
 service:
-  # -- Type of the client Service, which leads to all ready pods.
+  # -- Type of the client Service, which leads to all ready pods. With `zones`, each has such a Service.
   type: ClusterIP
-  # -- Port.
+  # -- Port. Without a controller, 80 stands for the port of `domain`.
   port: 80
   # -- NodePort, for NodePort and LoadBalancer. 0: Kubernetes chooses.
   nodePort: 0
@@ -303,19 +311,16 @@ headless:
   annotations: {}
 
 ingress:
-  # -- Create an Ingress for the client Service.
-  enabled: false
-  # -- Ingress class.
+  # -- Create an Ingress. Default: if there is a `domain`, and no other way in.
+  enabled: null
+  # -- Ingress class. Default: that of the cluster.
   className: ""
   # -- Annotations.
   annotations: {}
-  # -- Hosts, each with `host` and optionally `paths` (`path`, `pathType`).
-  hosts:
-    - host: edge.example.com
-      paths:
-        - path: /
-          pathType: Prefix
-  # -- TLS, as in an Ingress.
+  # -- Hosts beside those of `domain` and `zones`, each with `host` and optionally `paths` (`path`, `pathType`). If there is no
+  # name at all: edge.example.com.
+  hosts: []
+  # -- TLS, as in an Ingress, for hosts that `certificate` does not cover.
   tls: []
   # -- Also add a host for each pod, that of `public.template`, so that the pods need no load balancers.
   pods: false
@@ -326,7 +331,7 @@ httpRoute:
   annotations: {}
   # -- Gateways, as in an HTTPRoute.
   parentRefs: []
-  # -- Host names.
+  # -- Host names beside those of `domain` and `zones`.
   hostnames: []
   # -- Time that the Gateway allows for a whole response, such as `1h`. `omit` leaves it to the Gateway. `auto`: 1h if the
   # cluster has Envoy Gateway, whose default is 15 s, and does not have GKE's Gateway, which refuses routes with a timeout.
@@ -336,8 +341,9 @@ httpRoute:
 
 # HAProxy on the machines of the controller. It sends no requests to pods that it cannot reach, and repeats those that fail.
 proxy:
-  # -- Run the proxies, if there is an Ingress or an HTTPRoute. These lead to them once `public.zoneUrl` is set.
-  enabled: false
+  # -- Run the proxies, if there is an Ingress or an HTTPRoute. These lead to them once there is a zone address.
+  # Default: if there is a `domain`, unless TLS ends in the pods or the Ingress class is that of a cloud.
+  enabled: null
   image:
     # -- Registry.
     registry: docker.io
@@ -381,9 +387,9 @@ autoscaling:
   # -- `cpu`: a HorizontalPodAutoscaler by the CPU usage of nginx and edge. `custom`: one by `custom.metrics`. `keda`: a
   # ScaledObject.
   type: cpu
-  # -- Minimum number of pods.
+  # -- Minimum number of pods, in each zone that has no `nodes`.
   minReplicas: 3
-  # -- Maximum number of pods. With `ingress.pods` or `httpRoute.pods`, so many have a route even without an autoscaler.
+  # -- Maximum number of pods, in each zone. With `ingress.pods` or `httpRoute.pods`, so many have a route even without an autoscaler.
   maxReplicas: 12
   cpu:
     # -- Target for the average CPU usage of each container, percent of its request.
@@ -409,9 +415,9 @@ autoscaling:
   scaleUpStabilizationSeconds: 0
 
 podDisruptionBudget:
-  # -- Create a PodDisruptionBudget, unless there is only one pod.
+  # -- Create a PodDisruptionBudget for each zone that has more than one pod.
   enabled: true
-  # -- Number of pods that can be evicted at the same time.
+  # -- Number of pods that can be evicted at the same time, in each zone.
   maxUnavailable: 1
 
 networkPolicy:

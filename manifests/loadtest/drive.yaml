@@ -1,7 +1,4 @@
-# Several machines simulate the viewers of a match together. The first pod logs the combined report:
-#   kubectl -n edge logs --tail=-1 -l batch.kubernetes.io/job-name=drive,batch.kubernetes.io/job-completion-index=0 |
-#     python -m loadtest merge - --out build/drive/cluster
-# See manifests/README.md.
+# Several machines simulate the viewers of a match together. The first pod logs the combined report (manifests/README.md).
 apiVersion: v1
 kind: Service
 metadata:
@@ -32,6 +29,11 @@ spec:
   parallelism: 4
   # If a machine fails, the others continue without a replacement, and the report lists it as missing.
   backoffLimitPerIndex: 0
+  # A mistake in the options, or a stream that does not play, ends the whole Job at once.
+  podFailurePolicy:
+    rules:
+      - action: FailJob
+        onExitCodes: {operator: In, values: [2]}
   activeDeadlineSeconds: 21600
   ttlSecondsAfterFinished: 86400
   template:
@@ -60,12 +62,18 @@ spec:
         - name: drive
           image: localhost/edge-loadtest:0.6.0
           imagePullPolicy: IfNotPresent
-          command: [edge, loadtest]
+          command:
+            - /bin/sh
+            - -fc
+            - |
+              if [ "$DURATION" ]; then set -- "$@" "--duration=$DURATION"; else set -- "$@" "--speed=$SPEED"; fi
+              for city in $CITIES; do set -- "$@" "--city=$city"; done
+              exec edge loadtest "$@" ${CA_FILE:+"--ca-file=$CA_FILE"} $OPTIONS
+            - drive
           args:
             - $(ENTRY)$(ROUTE)$(WATCHED)
             - --curve=$(SCENARIO)
             - --viewers=$(VIEWERS)
-            - --speed=$(SPEED)
             - --max-rate=$(MAX_RATE)
             - --seed=$(SEED)
             - --workers=1
@@ -74,6 +82,7 @@ spec:
             - --no-page
             - --print-report
             - --out=/out
+          terminationMessagePolicy: FallbackToLogsOnError
           envFrom:
             - configMapRef:
                 name: drive

@@ -448,6 +448,7 @@ spec:
           image: "localhost/edge:0.6.0"
           imagePullPolicy: IfNotPresent
           args: ["nginx-config", "--config", "/etc/edge/config/edge.toml", "--to", "/etc/edge/nginx/nginx.conf"]
+          terminationMessagePolicy: FallbackToLogsOnError
           env:
             - name: EDGE_HOST_IP
               valueFrom:
@@ -556,6 +557,8 @@ spec:
           image: "localhost/edge:0.6.0"
           imagePullPolicy: IfNotPresent
           args: ["run", "--config", "/etc/edge/config/edge.toml"]
+          # `kubectl describe` then shows why the node has not started.
+          terminationMessagePolicy: FallbackToLogsOnError
           env:
             - name: EDGE_HOST_IP
               valueFrom:
@@ -706,6 +709,7 @@ spec:
           image: "docker.io/nginxinc/nginx-unprivileged:1.30-alpine"
           imagePullPolicy: IfNotPresent
           command: ["/bin/sh","/etc/edge/config/nginx.sh","/etc/edge/nginx/nginx.conf","/var/cache/edge/nginx"]
+          terminationMessagePolicy: FallbackToLogsOnError
           env:
             # nginx keeps serving while the node drains, and stops after the node has left the cluster.
             - name: LEAVE_AFTER_S

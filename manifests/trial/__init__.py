@@ -1,1 +1,4 @@
-"""The parts of try_kubernetes.py. They use only the standard library of Python 3.9, which macOS has."""
+"""The parts of try_kubernetes.py and try_match.py.
+
+They use only the standard library of Python 3.9, which macOS has.
+"""

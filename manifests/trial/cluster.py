@@ -5,6 +5,7 @@ from __future__ import annotations
 import itertools
 import json
 import os
+import shlex
 from pathlib import Path
 from typing import Any
 
@@ -14,6 +15,7 @@ from trial.prerequisites import KIND_ENGINE, Programs
 
 CLUSTER, RELEASE = "edge-trial", "edge"
 ZONES, ZONE_LABEL = ("mumbai", "pune", "delhi"), "topology.kubernetes.io/zone"
+COMPONENT = "app.kubernetes.io/component"  # a label of the chart
 IMAGE_CHECK = "edge-image-check"  # name and label of the pods that try the image
 LOADS = 3  # tries
 START_S, POD_S = 300, 180  # timeouts for a cluster that starts, and for a pod whose image is there
@@ -23,18 +25,26 @@ class Cluster:
     """The cluster, and the release in it. From now on, the programs that this process runs know no other."""
 
     def __init__(self, programs: Programs, folder: Path, namespace: str) -> None:
-        self.tool, self.namespace = programs.tool, namespace
+        self.tool, self.engine, self.namespace = programs.tool, programs.engine, namespace
         self.kubeconfig = folder / f"{CLUSTER}.kubeconfig"
         context = f"kind-{CLUSTER}" if self.tool == "kind" else CLUSTER
         self.kubectl = ("kubectl", "--context", context, "--namespace", namespace)
         self.helm = ("helm", "--kube-context", context, "--namespace", namespace)
         self.remove_command = f"make try-kubernetes ARGS='--remove --tool {self.tool}'"
+        self.look_command = (
+            f"kubectl --kubeconfig {shlex.quote(str(self.kubeconfig))} -n {namespace} get pods,events"
+        )
         self._own = ("--name", CLUSTER) if self.tool == "kind" else ("--profile", CLUSTER)
         os.environ["KUBECONFIG"] = str(self.kubeconfig)
         for name in [name for name in os.environ if name.startswith("HELM_KUBE")]:
             del os.environ[name]  # they would override the kubeconfig
-        if programs.engine == "podman":  # kind would take a Docker that is installed and does not run
-            os.environ.setdefault(KIND_ENGINE, "podman")
+        if self.engine == "podman":
+            os.environ.setdefault(
+                KIND_ENGINE, "podman"
+            )  # kind would take a Docker that is installed and does not run
+            if self.tool == "minikube":  # it would run Podman with sudo
+                is_rootless = query("podman", "info", "--format={{.Host.Security.Rootless}}").strip()
+                os.environ.setdefault("MINIKUBE_ROOTLESS", is_rootless)
 
     def get(self, *words: str) -> Any:
         """The result of `kubectl get`; None if there is no such object."""
@@ -46,15 +56,21 @@ class Cluster:
         """The objects of a kind that have some labels."""
         return list((self.get(kind, f"--selector={selector}") or {"items": []})["items"])
 
+    def is_installed(self) -> bool:
+        """Whether the cluster answers, and has the release."""
+        try:
+            return bool(self.get("service", f"{RELEASE}-proxy"))
+        except TrialError:
+            return False
+
     def start(self, *, one_node: bool) -> None:
         """Create the cluster and its namespace, or reuse them. A stopped cluster is started again."""
         if self.tool == "minikube":
-            run("minikube", "start", *self._own, "--nodes", str(1 if one_node else len(ZONES)))
-        elif (
-            CLUSTER in query("kind", "get", "clusters").split()
-        ):  # stopped ones too, and kind cannot start them
-            containers = query("kind", "get", "nodes", *self._own).split()
-            run(os.environ.get(KIND_ENGINE) or "docker", "start", *containers, quiet=True)
+            # minikube never chooses Podman by itself, and its default runtime does not run there without root.
+            podman = ("--driver=podman", "--container-runtime=containerd") if self.engine == "podman" else ()
+            run("minikube", "start", *self._own, *podman, "--nodes", str(1 if one_node else len(ZONES)))
+        elif containers := self._kind_containers():
+            run(self.engine, "start", *containers, quiet=True)
             run("kind", "export", "kubeconfig", *self._own)
         else:
             config = () if one_node else ("--config", ROOT / "manifests/kind-config.yaml")
@@ -68,6 +84,11 @@ class Cluster:
             query(*self.kubectl, "create", "namespace", self.namespace)
         level = "pod-security.kubernetes.io/enforce=restricted"
         query(*self.kubectl, "label", "--overwrite", "namespace", self.namespace, level)
+
+    def _kind_containers(self) -> list[str]:
+        """Those of the cluster, also stopped ones. `kind get clusters` fails with Podman 6."""
+        label = f"--filter=label=io.x-k8s.kind.cluster={CLUSTER}"
+        return query(self.engine, "ps", "--all", label, "--format={{.Names}}").split()
 
     def load(self, image: Image) -> None:
         """Put an image on all nodes, and check that it runs there: minikube reports no failure of a node."""
@@ -116,8 +137,47 @@ class Cluster:
         # Helm refuses to go on while it has the record of an interrupted run.
         pending = f"owner=helm,name={RELEASE},status in (pending-install,pending-upgrade)"
         query(*self.kubectl, "delete", "secrets", f"--selector={pending}")
+        # In a cluster of one node, all zones share that machine.
+        shared = [zone for zone in ZONES if not self.list_all("nodes", f"{ZONE_LABEL}={zone}")]
+        options = [*options, *(f"--set-json=zones.{zone}.nodeSelector={{}}" for zone in shared)]
         chart = (RELEASE, f"{ROOT}/helm/edge", f"--values={ROOT}/manifests/kind-values.yaml", *options)
         run(*self.helm, "upgrade", "--install", *chart, "--wait", "--timeout=10m", quiet=True)
+
+    def cut(self, zone: str, seconds: int) -> None:
+        """Drop all packets between the pods of a zone on one side, and the other zones and the proxies on the other.
+
+        The machine itself ends the cut, so that it also ends if this process is killed.
+        """
+        pods = self.list_all("pods", f"app.kubernetes.io/instance={RELEASE},{COMPONENT} in (node,proxy)")
+        running = [pod for pod in pods if pod["status"].get("podIP")]
+        inside = [pod for pod in running if pod["metadata"]["labels"].get("edge/zone") == zone]
+        if not inside:
+            raise TrialError(f"no pod of {zone} runs. To see why: {self.look_command}")
+        sides = [
+            ",".join(pod["status"]["podIP"] for pod in running if (pod in inside) is is_inside)
+            for is_inside in (True, False)
+        ]
+
+        def rules(verb: str) -> str:
+            pairs = itertools.permutations(sides)
+            return "; ".join(
+                f"iptables -t raw {verb} PREROUTING -s {one} -d {other} -j DROP" for one, other in pairs
+            )
+
+        script = f"set -e; trap '' HUP INT; {rules('-I')}; sleep {seconds}; {rules('-D')}"
+        machine = inside[0]["spec"]["nodeName"]  # a zone of the trial has one
+        if self.tool == "kind":
+            run(self.engine, "exec", machine, "sh", "-c", script, quiet=True)
+        else:
+            run(
+                "minikube",
+                "ssh",
+                *self._own,
+                "--node",
+                machine,
+                f"sudo sh -c {shlex.quote(script)}",
+                quiet=True,
+            )
 
     def remove(self) -> None:
         """Delete the cluster and its kubeconfig."""
@@ -142,7 +202,7 @@ def check_pod(image: Image, node: str) -> dict[str, Any]:
         "name": "edge",
         "image": image.name,
         "imagePullPolicy": "Never",
-        "args": ["--version"],
+        "command": ["edge", "--version"],
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "securityContext": {
             "allowPrivilegeEscalation": False,

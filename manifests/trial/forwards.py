@@ -7,15 +7,15 @@ import socket
 import subprocess
 import sys
 import time
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
-from trial.cluster import RELEASE, ZONES, Cluster
+from trial.cluster import COMPONENT, RELEASE, Cluster
 from trial.commands import TrialError
 
 HOST = "127.0.0.1"
-POD_PORTS = range(30000, 30010)  # by ordinal, as in kind-values.yaml
 PORTS = {"stream": 30080, "live page": 7701, "Grafana": 3000}  # or free ones
-PUBLIC_PORT, ADMIN_PORT, GRAFANA_PORT = 7780, 7701, 3000  # in the cluster
+POD_TARGETS = {"stream": ("proxy", 8080), "live page": ("node", 7701)}  # component and port in the cluster
+GRAFANA_PORT = 3000
 
 
 class Target(NamedTuple):
@@ -60,7 +60,7 @@ class Forwards:
     def wait_until_open(self) -> None:
         """Wait until all ports accept connections."""
         deadline = time.monotonic() + 60
-        while closed := [port for port in {*self._ports.values(), *self._targets} if not is_open(port)]:
+        while closed := [port for port in self._ports.values() if not is_open(port)]:
             if time.monotonic() > deadline:
                 raise TrialError(f"kubectl does not forward port {min(closed)}; see {self._log}")
             self.update()
@@ -77,27 +77,26 @@ class Forwards:
         process.wait()
 
     def _find_targets(self) -> dict[int, Target]:
-        selector = f"app.kubernetes.io/instance={RELEASE},app.kubernetes.io/component=node"
-        targets, ready = {}, []
-        for pod in self._cluster.list_all("pods", selector):
-            name, status = pod["metadata"]["name"], pod["status"]
-            target = Target(f"pod/{name}", PUBLIC_PORT, pod["metadata"]["uid"])
-            ordinal = int(name.rpartition("-")[2])
-            # A pod takes viewers as soon as it listens, and until it has drained.
-            if ordinal < len(POD_PORTS) and status["phase"] == "Running":
-                targets[POD_PORTS[ordinal]] = target
-            conditions = {one["type"]: one["status"] for one in status.get("conditions", [])}
-            if conditions.get("Ready") == "True" and "deletionTimestamp" not in pod["metadata"]:
-                ready.append(target)
-        for name, remote in (("stream", PUBLIC_PORT), ("live page", ADMIN_PORT)):
-            port, candidates = self._ports[name], [pod._replace(port=remote) for pod in ready]
-            if candidates:  # stay with a pod as long as it is ready
-                targets[port] = (
-                    self._targets[port] if self._targets.get(port) in candidates else candidates[0]
-                )
+        pods = self._cluster.list_all("pods", f"app.kubernetes.io/instance={RELEASE}")
+        targets = {}
+        for name, (component, remote) in POD_TARGETS.items():
+            ready = [
+                Target(f"pod/{pod['metadata']['name']}", remote, pod["metadata"]["uid"])
+                for pod in pods
+                if pod["metadata"]["labels"][COMPONENT] == component and is_ready(pod)
+            ]
+            port = self._ports[name]
+            if ready:  # stay with a pod as long as it is ready
+                targets[port] = self._targets[port] if self._targets.get(port) in ready else ready[0]
         if "Grafana" in self._ports:
             targets[self._ports["Grafana"]] = Target(f"service/{RELEASE}-grafana", GRAFANA_PORT)
         return targets
+
+
+def is_ready(pod: dict[str, Any]) -> bool:
+    """Whether a pod is ready, and not being deleted."""
+    conditions = {one["type"]: one["status"] for one in pod["status"].get("conditions", [])}
+    return conditions.get("Ready") == "True" and "deletionTimestamp" not in pod["metadata"]
 
 
 def is_open(port: int) -> bool:
@@ -108,12 +107,7 @@ def is_open(port: int) -> bool:
 
 
 def choose_ports() -> dict[str, int]:
-    """The ports for `PORTS`. Those of the pods cannot change, because players are redirected to them."""
-    if taken := [port for port in POD_PORTS[: len(ZONES)] if is_open(port)]:
-        raise TrialError(
-            f"port {taken[0]} is in use, and players need it to reach a pod; "
-            "end the program that has it, such as an earlier run of this command"
-        )
+    """The ports for `PORTS`."""
     ports = dict(PORTS)
     for name, port in PORTS.items():
         if is_open(port):

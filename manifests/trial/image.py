@@ -41,22 +41,33 @@ class Image(NamedTuple):
         return [f"--set-string={name}={value}" for name, value in values.items()]
 
 
-def build(engine: str, archive: Path) -> Image:
+def build(engine: str, archive: Path, *, with_loadtest: bool = False) -> Image:
     """Build the image with Docker or Podman, and write it to an archive."""
+    built = f"{BUILT}-loadtest" if with_loadtest else BUILT
     run(sys.executable, ".ci/fetch_hls.py")
     # Attestations have the time of the build, so the same sources would give another id each time.
     os.environ.setdefault("BUILDX_NO_DEFAULT_ATTESTATIONS", "1")
     try:
         run(engine, "build", "--tag", BUILT, ".")
+        if with_loadtest:
+            run(
+                engine,
+                "build",
+                "--tag",
+                built,
+                "--file=loadtest/Containerfile",
+                f"--build-arg=EDGE={BUILT}",
+                ".",
+            )
     except TrialError as error:
         raise TrialError(
             f"{error}; the reason is above. If pip does not trust the certificates of your network, "
             "copy those of its authority to pip-ca.crt"
         ) from None
     # With the id in its name, a node that failed to load it cannot run an earlier image in its place.
-    name = f"{BUILT}-{query(engine, 'image', 'inspect', '--format={{.Id}}', BUILT).strip()[-64:][:12]}"
+    name = f"{built}-{query(engine, 'image', 'inspect', '--format={{.Id}}', built).strip()[-64:][:12]}"
     archive.unlink(missing_ok=True)
-    query(engine, "tag", BUILT, name)
+    query(engine, "tag", built, name)
     try:
         run(engine, "save", "--output", archive, name, quiet=True)
     finally:

@@ -22,8 +22,9 @@ PAGES = {
     "minikube": "https://minikube.sigs.k8s.io/docs/start/",
     "podman": "https://podman.io/docs/installation",
 }
-# The chart needs Kubernetes 1.28, which these versions of kind and minikube are the first to install.
-OLDEST = {"helm": (3, 14), "kind": (0, 21), "minikube": (1, 32)}
+# The chart needs Kubernetes 1.28, which minikube installs from 1.32 on. kind 0.24 drops DNS queries of pods that have a
+# NetworkPolicy (kind#3713).
+OLDEST = {"helm": (3, 14), "kind": (0, 25), "minikube": (1, 32)}
 VERSION_OPTIONS = {"helm": ["--short"], "kubectl": ["--client"], "minikube": ["--short"]}
 # All nodes are containers that share the limit of one kernel. Linux's default of 128 is too low for several.
 INOTIFY_FILE, INOTIFY_INSTANCES = "/proc/sys/fs/inotify/max_user_instances", 512
@@ -33,15 +34,14 @@ class Programs(NamedTuple):
     """The programs that the trial uses, of those that have alternatives."""
 
     tool: str  # of TOOLS
-    engine: str  # of ENGINES; empty if none is needed
+    engine: str  # of ENGINES
 
 
-def choose_programs(tool: str | None, *, builds: bool, installs: bool) -> Programs:
+def choose_programs(tool: str | None, *, installs: bool) -> Programs:
     """Programs that work; raises TrialError with all that is missing.
 
     Args:
         tool: kind or minikube, if the user has chosen.
-        builds: whether the image is to be built.
         installs: whether the chart is to be installed.
     """
     problems: list[str] = []
@@ -58,7 +58,7 @@ def choose_programs(tool: str | None, *, builds: bool, installs: bool) -> Progra
 
     tool = choose([tool] if tool else TOOLS, version_problem)
     engines = sorted(ENGINES, key=lambda name: name != os.environ.get(KIND_ENGINE))
-    engine = choose(engines, engine_problem) if builds or tool == "kind" else ""
+    engine = choose(engines, engine_problem)
     for name in ("kubectl", "helm") if installs else ():
         choose([name], version_problem)
     if problems:
@@ -119,7 +119,7 @@ def inotify_problem(engine: str, image: str) -> str:
         return ""
     where = "" if on_linux else f" in the virtual machine of {engine}"
     return (
-        f"The limit of {limit} inotify instances is too low for several nodes, so a new cluster has one node and one "
-        f"zone.\nFor three zones, run `sudo sysctl fs.inotify.max_user_instances={INOTIFY_INSTANCES}`{where}, "
+        f"The limit of {limit} inotify instances is too low for several nodes, so a new cluster has one node for "
+        f"all zones.\nFor a node in each, run `sudo sysctl fs.inotify.max_user_instances={INOTIFY_INSTANCES}`{where}, "
         "and remove the cluster if it has one node."
     )

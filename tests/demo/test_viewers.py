@@ -17,7 +17,7 @@ from demo.stream_server import StreamServer
 from edge.demo.audience import assign_zones, run_viewers
 from edge.demo.cluster import status_line
 from edge.demo.viewers import DemoViewer, ViewerContext, ViewerSettings, ViewerTotals
-from edge.model import Address, ConfigError
+from edge.model import ConfigError
 from edge.player.stream import PlaybackError
 from wait import until
 
@@ -39,24 +39,6 @@ async def test_viewers_stay_at_the_node_they_were_redirected_to():
         counts = await asyncio.wait_for(viewers, 5)
     assert not counts.failures
     assert (counts.rerouted, counts.sessions) == (0, 3)
-
-
-async def test_viewers_reach_a_node_at_another_address_than_it_advertises():
-    async with StreamServer() as entry, StreamServer() as node:
-        entry.redirect_to = SimpleNamespace(make_url=lambda path: f"http://127.0.0.1:1{path}")
-        stop = asyncio.Event()
-        settings = ViewerSettings(
-            nodes=(("pune", str(entry.make_url("")).rstrip("/")),),
-            viewers=3,
-            arrive_s=0,
-            connect_to={"127.0.0.1:1": Address(node.host, node.port)},
-        )
-        viewers = asyncio.create_task(run_viewers(settings, stop, lambda _: None))
-        await until(lambda: node.count(".m4s") >= 30, 10)
-        stop.set()
-        counts = await asyncio.wait_for(viewers, 5)
-    assert not counts.failures
-    assert not entry.count(".m4s")
 
 
 @pytest.mark.nightly

@@ -31,6 +31,7 @@ TOGETHER = [
     f"{name}.yaml"
     for name in "signed monitoring gateway paid services bucket geoip keda west satellite persistence".split()  # noqa: SIM905
 ]
+WITH_CITIES = ("balancers.yaml", "dns.yaml")  # these add to cities.yaml
 POD_KINDS = ("StatefulSet", "DaemonSet", "Deployment", "Job", "Pod")
 # Fields that the kubelet puts into the environment of the pod edge-1.
 POD = {

@@ -34,7 +34,17 @@ from surface.releases import LAST
 
 # Tests of the shared release come last, in this order: it runs until the end, and would slow down the others.
 ORDER = (
-    *("examples", "autoscaling", "reference", "versions", "quickstart", "lifecycle", "install", "chart"),
+    *(
+        "examples",
+        "cities",
+        "autoscaling",
+        "reference",
+        "versions",
+        "quickstart",
+        "lifecycle",
+        "install",
+        "chart",
+    ),
     *("upgrade", "nginx", "drive", "monitoring", "keys", "scale", "failure", "monsoon", "faults"),
     *("advertise", "isolation", "clusters", "orders", "paid", "lost_machines"),
 )

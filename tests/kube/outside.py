@@ -87,13 +87,13 @@ class Audience(ExitStack):
     def _start(self, name, *command):
         return self.enter_context(running(name, self._folder, *command, hosts=self._hosts))
 
-    def load_test(self, url, numbers, *options):
+    def load_test(self, url, numbers, *options, address_of="198.51.100.{}".format):
         """One viewer for each number, with its own address. The result stops them, and gives the report.
 
         `options` may have more URLs, over which the viewers are spread.
         """
         name = f"viewers-{numbers[0]}"
-        (self._folder / f"{name}.txt").write_text("".join(f"198.51.100.{number}\n" for number in numbers))
+        (self._folder / f"{name}.txt").write_text("".join(f"{address_of(number)}\n" for number in numbers))
         command = [sys.executable, "-m", "edge", "loadtest", url, f"--viewers={len(numbers)}"]
         command += ["--duration=30m", f"--ca-file={self._ca_file}", "--cmcd=off", "--workers=1", "--no-page"]
         command += [f"--tokens={name}.txt", "--header=X-Forwarded-For: {token}", f"--out={name}"]

@@ -26,7 +26,6 @@ FEW_RESOURCES = {
 }
 SCALED_DOWN = FEW_RESOURCES | {
     "image": {"registry": "localhost"},
-    "config": {"node": {"capacity": 1000}},
     "autoscaling": {"minReplicas": PODS, "maxReplicas": PODS},
     "cache": {"volume": {"size": "1Gi"}},
     "tests": {"timeoutSeconds": 20},
@@ -73,7 +72,7 @@ class Production:
         self.release, self.traefik, self.folder, self.values = Release(namespace), traefik, folder, values
         self.reader = Reader(namespace, folder, values)
         self.authority = Authority(folder)
-        self.authority.sign("tls", "live.example.com", "*.edge.example.com")
+        self.authority.sign("tls", "live.example.com", "*.live.example.com", "*.edge.example.com")
 
     def create_secrets(self):
         """The README's commands for the installation and for signed URLs, without Helm; a signed URL."""

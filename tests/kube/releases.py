@@ -131,11 +131,16 @@ class Release:
         self._wait_until_ready()
 
     def _is_rolled_out(self):
-        (one,) = get("statefulset", "-n", self.namespace, "-l", self.selector)
+        return all(map(self._has_only_ready_new_pods, self.stateful_sets()))
+
+    def stateful_sets(self):
+        return get("statefulset", "-n", self.namespace, "-l", self.selector)
+
+    @staticmethod
+    def _has_only_ready_new_pods(one):
         spec, status = one["spec"], one["status"]
-        old = (
-            spec["updateStrategy"].get("rollingUpdate", {}).get("partition", 0)
-        )  # pods that keep the old revision
+        # Pods that keep the old revision.
+        old = spec["updateStrategy"].get("rollingUpdate", {}).get("partition", 0)
         counts = {
             status.get("replicas", 0),
             status.get("readyReplicas", 0),
@@ -156,9 +161,8 @@ class Release:
 
     def all_ready(self):
         """Its nodes if all replicas are ready, else an empty list."""
-        (one,) = get("statefulset", "-n", self.namespace, "-l", self.selector)
-        pods = self.pods()
-        return pods if len(pods) == one["spec"]["replicas"] and all(pod.ready_at for pod in pods) else []
+        wanted, pods = pods_wanted(self), self.pods()
+        return pods if len(pods) == wanted and all(pod.ready_at for pod in pods) else []
 
     def pod(self, name):
         return next((pod for pod in self.pods() if pod.name == name), None)
@@ -192,6 +196,11 @@ class Release:
         """A counter or gauge of a pod, 0 if it is missing. `name` includes the labels."""
         lines = self.execute(pod, "python3", "-c", _METRICS).splitlines()
         return next((float(line.rpartition(" ")[2]) for line in lines if line.startswith(f"{name} ")), 0.0)
+
+    def events(self):
+        """The message of each Event that its nodes have written, by pod and reason."""
+        events = get("events", "-n", self.namespace, "--field-selector=source=edge")
+        return {(one["involvedObject"]["name"], one["reason"]): one["message"] for one in events}
 
     def secret(self, name):
         """The encoded data of a Secret."""
@@ -228,8 +237,7 @@ class Namespaces:
 
 
 def pods_wanted(release):
-    (one,) = get("statefulset", "-n", release.namespace, "-l", release.selector)
-    return one["spec"]["replicas"]
+    return sum(one["spec"]["replicas"] for one in release.stateful_sets())
 
 
 def scale(release, count):

@@ -1,4 +1,4 @@
-"""The chart's README from top to bottom, with Traefik in front, TLS, and viewers outside the cluster."""
+"""The chart's README for one site, with Traefik in front, TLS, and viewers outside the cluster."""
 
 import base64
 import time
@@ -8,7 +8,7 @@ import pytest
 from kube.commands import CommandError, get, kubectl, until
 from kube.production import FEW_RESOURCES, PODS, UPGRADE, prepared
 from kube.readme import SECTIONS, Reader
-from kube.releases import SECRET_S
+from kube.releases import SECRET_S, Release
 
 pytestmark = pytest.mark.timeout(1500)
 
@@ -22,7 +22,9 @@ def test_the_trial(new_namespace, tmp_path):
 
 @pytest.fixture(scope="module")
 def production(namespaces, traefik_image, custom_resources, tmp_path_factory):
-    with prepared(namespaces, traefik_image, tmp_path_factory.mktemp("readme")) as production:
+    with prepared(
+        namespaces, traefik_image, tmp_path_factory.mktemp("readme"), {"zones": None}
+    ) as production:
         production.reader.follow("Install it for viewers")
         production.wait_for_pods(PODS)
         yield production
@@ -51,7 +53,14 @@ def test_helm_test_fails_if_the_public_address_does_not_play(production):
         "helm test finds no certificate",
     )
     reader.run(replace.format("tls"))
-    reader.run(f"{UPGRADE} -f production.yaml -f small.yaml && helm test edge")
+    reader.run(f"{UPGRADE} --set ingress.className= && helm test edge")
+
+
+def test_a_mistake_that_helm_cannot_find_is_in_the_description_of_the_pod(new_namespace):
+    release = Release(new_namespace("mistake"))
+    release.install({"replicas": 1, "config": {"routing": {"trusted_proxies": ["fd00::1/64"]}}}, wait=False)
+    describe = ("describe", "pod", "edge-0", "-n", release.namespace)
+    until(lambda: "use fd00::/64 or a longer prefix" in kubectl(*describe), 120, "the message is shown")
 
 
 def update(production):
@@ -84,7 +93,8 @@ def test_signed_viewers_play_through_updates_and_scaling(production, note):
         update(production)
         reader.follow("Update and roll back", 1)
         production.wait_for_pods(PODS)
-        reader.run(SECTIONS["Prepare for a match"][0].replace("=20", "=4,autoscaling.maxReplicas=4"))
+        more = "autoscaling.minReplicas=4,autoscaling.maxReplicas=4"
+        reader.run(SECTIONS["Prepare for a match"][0].replace("zones.mumbai.nodes=20", more))
         production.wait_for_pods(4)
         reader.run(f"{UPGRADE} --set autoscaling.minReplicas=2,autoscaling.maxReplicas=2")
         production.wait_for_pods(2)
@@ -93,7 +103,8 @@ def test_signed_viewers_play_through_updates_and_scaling(production, note):
 
 def test_monitoring_and_a_rotation_of_the_key(production):
     reader, release = production.reader, production.release
-    reader.follow("Monitor it")
+    assert "Peak viewers" in reader.follow("Monitor it")
+    reader.follow("Monitor it", 1)
     assert (
         kubectl("get", "servicemonitor,prometheusrule", "-n", release.namespace, "-o", "name").count("/edge")
         == 2
@@ -110,6 +121,6 @@ def test_monitoring_and_a_rotation_of_the_key(production):
         "the new key",
     )
     reader.follow("Rotate the encryption key", 1)
-    assert len(base64.b64decode(release.secret("edge-ring")["keys"]).split()) == 1
+    assert len(base64.b64decode(release.secret("edge-keys")["keys"]).split()) == 1
     until(lambda: old["id"] not in [key["id"] for key in keys()], SECRET_S, "the old key is gone")
     assert release.alive("edge-0") == names

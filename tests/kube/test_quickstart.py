@@ -1,24 +1,24 @@
-"""`make try-kubernetes`, with mocks of kind and minikube that hand out the cluster of the tests."""
+"""`make try-kubernetes` and `make try-match`, with mocks of kind and minikube that hand out the cluster of the tests."""
 
 import json
 import re
 import socket
 import subprocess
+import time
 import urllib.request
-from urllib.parse import urljoin
+from urllib.parse import urljoin, urlsplit
 
 import pytest
 
-from helm.render import CHART, merged
-from kube.clients import json_logs
-from kube.commands import get, kubectl, until
-from kube.forwarding import forwarded, get_json
+from helm.render import CHART, MANIFESTS, merged
+from kube.commands import kubectl, until
+from kube.forwarding import forwarded
+from kube.overview import Overview
 from kube.releases import READY_S, SMALL, Release, images
 from manifests.machine import Machine
 from trial.prerequisites import ENGINES, engine_problem
 
-POD_PORTS = (30000, 30001, 30002)
-VIEWERS = 60
+ZONES = ["delhi", "mumbai", "pune"]
 
 pytestmark = pytest.mark.timeout(1200)
 
@@ -54,69 +54,44 @@ def printed(output, name):
 
 
 def fetch(url, token=""):
-    """The final URL and the body; None after an error."""
-    request = urllib.request.Request(url, headers={"Authorization": f"Bearer {token}"} if token else {})
+    """The body; None after an error. As in a browser, names below localhost lead to this machine."""
+    headers = {"Host": urlsplit(url).netloc} | ({"Authorization": f"Bearer {token}"} if token else {})
+    request = urllib.request.Request(re.sub(r"[a-z.]*localhost", "127.0.0.1", url, count=1), headers=headers)
     try:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
             request, timeout=10
         ) as response:
-            return response.url, response.read()
+            return response.read()
     except OSError:
         return None
 
 
 def play(url, token=""):
-    """Follow the playlists to the newest segment; the port that has sent it, or None after an error."""
-    while got := fetch(url, token):
-        url, body = got
+    """Follow the playlists to the newest segment; whether it has come."""
+    while body := fetch(url, token):
         if not body.startswith(b"#EXTM3U"):
-            return int(url.split("/")[2].partition(":")[2]) if b"moof" in body else None
+            return b"moof" in body
         url = urljoin(url, [line for line in body.decode().split("\n") if line and line[0] != "#"][-1])
-    return None
+    return False
 
 
 def check_addresses(output):
     """Returns the members by name, as the live page gets them."""
     page, token = printed(output, "live page"), printed(output, "its token")
     until(lambda: play(printed(output, "stream")), 30, "the stream plays")
-    for port in POD_PORTS:
-        until(lambda port=port: play(f"http://127.0.0.1:{port}/live/main.m3u8") == port, 30, f"{port} plays")
+    for zone in ZONES:
+        url = printed(output, "stream").replace("localhost", f"{zone}.localhost")
+        until(lambda url=url: play(url), 30, f"{zone} plays")
+        echo, node = urljoin(url, "/v1/echo"), f'"edge-{zone}-0"'.encode()
+        until(lambda echo=echo, node=node: node in (fetch(echo) or b""), 30, f"the host leads to {zone}")
     until(lambda: play(f"{page}v1/play/live/main.m3u8", token), 30, "the admin port plays")
-    assert b"<title>edge" in fetch(page)[1]
+    assert b"<title>edge" in fetch(page)
     assert fetch(f"{printed(output, 'Grafana')}api/health")
-    return {one["name"]: one for one in json.loads(fetch(f"{page}v1/view", token)[1])["members"]}
-
-
-def check_viewers(release):
-    """All pods have viewers, who get their segments, and Prometheus has their number."""
-    (pod,) = get("pods", "-n", release.namespace, "-l", "app.kubernetes.io/component=viewers")
-
-    def totals():
-        return json_logs(release, pod["metadata"]["name"], 0)[-1][1]
-
-    with forwarded(release, "prometheus", 9090) as url:
-
-        def are_counted():
-            series = get_json(f"{url}/api/v1/query?query=edge_streams")["data"]["result"]
-            counts = [float(one["value"][1]) for one in series]
-            return len(counts) == 3 and min(counts) > 0 and abs(sum(counts) / VIEWERS - 1) < 0.25
-
-        until(are_counted, 120, "Prometheus has the viewers of all pods")
-
-        def have_their_stream():
-            query = "min(edge_cluster_stream_viewers)by(stream)"
-            series = get_json(f"{url}/api/v1/query?query={query}")["data"]["result"]
-            counts = {row["metric"]["stream"]: float(row["value"][1]) for row in series}
-            return abs(counts.get("/live/main.m3u8", 0) / VIEWERS - 1) < 0.25
-
-        until(have_their_stream, 60, "each pod knows the viewers of the stream")
-    before = totals()
-    until(lambda: totals()["segments"] > before["segments"] + 2 * VIEWERS, 60, "the viewers get segments")
-    assert totals()["failures"] == before["failures"]
+    return {one["name"]: one for one in json.loads(fetch(f"{page}v1/view", token))["members"]}
 
 
 @pytest.mark.smoke
-def test_from_the_sources_to_a_match_at_three_addresses(machine, new_namespace):
+def test_from_the_sources_to_three_cities_at_three_addresses(machine, new_namespace):
     release = Release(new_namespace("quickstart"))
     (machine.folder / "failing-load").touch()
     with socket.create_server(("127.0.0.1", 7701)):  # as while `make run` runs
@@ -128,9 +103,10 @@ def test_from_the_sources_to_a_match_at_three_addresses(machine, new_namespace):
         name: member["zone"] for name, member in members.items()
     }
     assert "Succeeded" in release.helm("status")  # the phase of its tests
-    check_viewers(release)
+    with forwarded(release, "prometheus", 9090) as url:
+        until(lambda: sorted(Overview(release, url).now("Viewers by zone")) == ZONES, 60, "all are scraped")
     assert machine.stop() == 0
-    for port in (*POD_PORTS, 30080, 7702, 3000):
+    for port in (30080, 7702, 3000):
         socket.create_server(("127.0.0.1", port)).close()
 
 
@@ -145,13 +121,31 @@ def test_load_that_fails_without_an_error_is_noticed(machine, new_namespace):
     assert not release.pods()
 
 
+@pytest.mark.usefixtures("packet_filter")
+def test_a_match_moves_viewers_and_lowers_bitrates_and_ends_with_both_reports(machine, new_namespace, note):
+    release = Release(new_namespace("quickstart"))
+    assert "make try-match ARGS='--cut pune" in start(machine, release)
+    began = time.time()
+    status, output = machine.play_match(f"--namespace={release.namespace}", "--cut=pune")
+    note(output[output.find("==> playing") :])
+    with forwarded(release, "prometheus", 9090) as url:
+        overview = Overview(release, url)
+        viewers, bitrates = (overview.since(title, began) for title in ("Viewers by zone", "Bitrate by zone"))
+    for zone in ZONES:
+        note(f"{zone}: {[round(one) for one in viewers[zone].values()]}")
+        note(f"{zone}: {[round(one / 1000) for one in bitrates[zone].values()]}")
+    note(str(release.events()))
+    assert status == 0
+
+
 def test_it_follows_the_pods_and_goes_on_after_a_stop(machine, new_namespace):
     release = Release(new_namespace("quickstart"))
     output = start(machine, release)
     check_addresses(output)
-    first = release.pod("edge-0")  # it has the stream's address, the page, and a port of its own
+    first = release.pods()[0]  # it has the page
     kubectl("delete", "pod", first.name, "-n", release.namespace)
-    until(lambda: release.is_replaced(first), READY_S, "edge-0 is back")
+    kubectl("delete", "pods", "-n", release.namespace, "-l", "app.kubernetes.io/component=proxy")
+    until(lambda: release.is_replaced(first), READY_S, f"{first.name} is back")
     check_addresses(output)
     assert (machine.stop(), steps(machine)) == (0, ["create", "load"])
 
@@ -181,6 +175,7 @@ def test_it_goes_on_after_helm_was_killed(machine, new_namespace):
             "-n",
             release.namespace,
             "--wait",
+            f"--values={MANIFESTS}/kind-values.yaml",
             "--set=image.pullPolicy=Never,nginx.image.pullPolicy=Never",
         ]
     ) as helm:

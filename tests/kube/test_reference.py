@@ -4,8 +4,10 @@ The cluster has no load balancers, so viewers use the addresses of the Services.
 KEDA, the metrics adapter and Multus do not run.
 """
 
+import base64
 import functools
 import json
+import secrets
 import urllib.parse
 from contextlib import suppress
 
@@ -13,15 +15,18 @@ import pytest
 import yaml
 
 from geoip import country, write_database
-from helm.render import TOGETHER, documented_files, documented_values, merged
+from helm.render import TOGETHER, WITH_CITIES, documented_files, documented_values, merged
 from kube.commands import CommandError, apply, get, kubectl, run, until
 from kube.outside import local_address, running
 from kube.production import PODS, STREAM, UPGRADE, prepared
-from kube.releases import Release, images
+from kube.releases import images
 from kube.traefik import NAMES
 from seaweedfs import KEY_ID, SECRET, run_s3
 
-EXAMPLES = documented_files().keys() - {"production.yaml"}
+EXAMPLES = [
+    [*["cities.yaml"] * (name in WITH_CITIES), name]
+    for name in sorted(documented_files().keys() - {"production.yaml"})
+]
 INDIA, ABROAD = "198.51.100.1", "203.0.113.1"
 RECORD = "ffmpeg -v error -f lavfi -i testsrc=size=160x90:duration=6 -g 25 -pix_fmt yuv420p -f hls"
 
@@ -50,6 +55,7 @@ def create_files(production):
     """The Secrets and volumes that the examples name."""
     namespace = production.release.namespace
     for name, text in (
+        ("edge-ring", f"keys={base64.b64encode(secrets.token_bytes(32)).decode()}"),
         ("origin-headers", "headers=X-Origin-Key: secret"),
         ("s3-keys", f"keys=AWS_ACCESS_KEY_ID={KEY_ID}\nAWS_SECRET_ACCESS_KEY={SECRET}"),
     ):
@@ -77,6 +83,7 @@ def local_values(production, names, *replacements):
         ("{pod}.west.example.com", "{hostIP}"),
         ("net1", "eth0"),
         ('metadata.name": "traefik"', f'metadata.name": "{production.release.namespace}"'),
+        ('"service": {"type": "LoadBalancer"', '"service": {"type": "NodePort"'),
         ("LoadBalancer", "ClusterIP"),
         *replacements,
     ):
@@ -89,9 +96,11 @@ def local_values(production, names, *replacements):
         "gossip": {"podService": {"type": "NodePort"}},
         "public": {"tls": {"caKey": "ca.crt"}},
         "proxy": {"nodeSelector": {"kubernetes.io/hostname": production.traefik.machine}},
-        "dns": {"loadBalancers": {"ns1": None}},
+        "dns": {"loadBalancers": {"ns1": None, "ns2": None}},
         "cache": {"persistence": {"whenDeleted": "Retain"}},
     }
+    if "cities.yaml" in names:
+        quick["zones"] = {"mumbai": {"nodes": 1}, "pune": {"nodes": 1}, "delhi": None}
     return functools.reduce(merged, (json.loads(text), small, quick))
 
 
@@ -128,7 +137,7 @@ class TestExamples:
             with run_s3(media, objects, local_address()) as production.bucket_url:
                 yield production
 
-    @pytest.mark.parametrize("names", [*([name] for name in sorted(EXAMPLES)), TOGETHER], ids="+".join)
+    @pytest.mark.parametrize("names", [*EXAMPLES, TOGETHER], ids="+".join)
     def test_they_install_and_play(self, production, names, request):
         release, values = production.release, local_values(production, names)
         url = production.signed_url if {"signed.yaml", "paid.yaml"} & {*names} else STREAM
@@ -145,46 +154,44 @@ class TestExamples:
         assert curl(production, hosts, STREAM)[0] == (200 if url == STREAM else 403)
         assert curl(production, hosts, url, ABROAD)[0] == (403 if "paid.yaml" in names else 200)
 
-    def test_a_name_server_leads_to_the_releases_that_run(self, production, request):
-        namespace = production.release.namespace
-        pune, mumbai = Release(namespace, "dns-pune"), Release(namespace, "dns-mumbai")
-        request.addfinalizer(pune.uninstall)
-        files, seed = ["pune.yaml", "dns.yaml"], ("edge-mumbai", pune.fullname)
-        # Helm would wait for the load balancer.
-        pune.install(merged(local_values(production, files, seed), documented_values("dns.yaml")), wait=False)
-        mumbai.install(local_values(production, files, ("pune", "mumbai"), seed, ("113.10", "113.20")))
+    def test_a_name_server_leads_to_the_zones_that_run(self, production, request):
+        release, namespace = production.release, production.release.namespace
+        request.addfinalizer(release.uninstall)
+        values = local_values(production, ["cities.yaml", "dns.yaml"])
+        values["dns"]["loadBalancers"]["ns1"] = documented_values("dns.yaml")["dns"]["loadBalancers"]["ns1"]
+        release.install(values, wait=False)  # Helm would wait for the load balancer
         [service] = get("services", "-n", namespace, "-l", "app.kubernetes.io/component=dns")
 
         def ask(name, *options):
             with suppress(CommandError):
                 server = f"@{service['spec']['clusterIP']}"
-                return run("kdig", server, "+short", f"{name}.cdn.example.com", *options).strip()
+                return run("kdig", server, "+short", f"{name}.live.example.com", *options).strip()
 
-        until(lambda: ask("mumbai") == "203.0.113.20", 60, "the other release is known")
-        until(lambda: ask("pune", "+tcp") == "203.0.113.10", 10, "TCP works")
-        assert ask("_acme-challenge", "TXT") == "cdn.acme.example.com."
-        mumbai.uninstall()
-        until(lambda: ask("mumbai") == "203.0.113.10", 30, "the name leads to the next zone")
+        until(lambda: ask("mumbai") == "198.51.100.10", 90, "the zone is known")
+        until(lambda: ask("pune", "+tcp") == "192.0.2.10", 30, "TCP works")
+        assert ask("_acme-challenge", "TXT") == "live.acme.example.com."
+        kubectl("delete", "statefulset", "edge-mumbai", "-n", namespace)
+        until(lambda: ask("mumbai") == "192.0.2.10", 30, "the name leads to the next zone")
 
-    def test_releases_of_two_zones_form_one_cluster_and_lose_no_request(self, production, note):
-        namespace = production.release.namespace
-        pune, mumbai = Release(namespace, "edge-pune"), Release(namespace, "edge-mumbai")
-        more = {"autoscaling": {"enabled": False}, "replicas": 2} | {
-            "config": documented_values("pune.yaml")["config"]
+    def test_zones_behind_load_balancers_lose_no_request(self, production, note, request):
+        release = production.release
+        request.addfinalizer(release.uninstall)
+        more = {
+            "autoscaling": {"enabled": False},
+            "zones": {"pune": {"nodes": 2}},
+            "config": documented_values("balancers.yaml")["config"],
         }
-        pune.install(merged(local_values(production, ["pune.yaml"]), more))
-        mumbai.install(
-            local_values(production, ["pune.yaml"], ("pune", "mumbai"), ("edge-mumbai", "edge-pune"))
-        )
-        until(lambda: len(mumbai.alive("edge-mumbai-0")) == 3, 30, "one cluster")
-        hosts = load_balancers(namespace)
-        url = STREAM.replace("live.example", "mumbai.edge.example")
+        release.install(merged(local_values(production, ["cities.yaml", "balancers.yaml"]), more))
+        until(lambda: len(release.alive("edge-mumbai-0")) == 3, 30, "one cluster")
+        hosts = load_balancers(release.namespace)
+        url = STREAM.replace("live.example", "mumbai.live.example")
         assert curl(production, hosts, url) == (200, None)
-        assert curl(production, hosts, f"{url}?zone=pune") == (302, "pune.edge.example.com")
+        asked = url.replace("/v1/route", "/v1/route?zone=pune&path=")
+        assert curl(production, hosts, asked) == (302, "pune.live.example.com")
         with production.audience(hosts=hosts) as audience:
-            stop = audience.load_test(f"{url}?zone=pune", range(40), "--cmcd=headers")
-            pune.helm("test")
-            pune.upgrade({"podAnnotations": {"version": "next"}})
+            stop = audience.load_test(asked, range(40), "--cmcd=headers")
+            release.helm("test")
+            release.upgrade({"zones": {"pune": {"config": {"log": {"level": "warning"}}}}})
             report = stop()
         note(
             f"{report['counts']['segments']} segments, stalls {report['stalls']['count']}, from {report['nodes']}"
@@ -209,8 +216,8 @@ def test_viewers_play_while_a_release_moves_to_a_zone_address(namespaces, traefi
         production.create_secrets()
         release.install(merged(merged(recommended, without_zone_address), production.values))
         production.wait_for_pods(PODS)
-        with pytest.raises(CommandError, match="proxies that do not run yet"):
-            reader.run(f"{UPGRADE} -f production.yaml -f small.yaml")
+        at_once = "--set proxy.enabled=true,public.zoneUrl=https://live.example.com"
+        assert "run it again" in reader.run(f"{UPGRADE} {at_once} --dry-run=server")
         (tmp_path / "images.yaml").write_text(yaml.safe_dump(images()))
         with production.watched(note, may_redirect=True):
             for block in (0, 1):

@@ -4,13 +4,14 @@ import time
 
 import pytest
 
-from helm.render import CHART, render
+from helm.render import CHART, code_blocks, render
 from kube.clients import ORIGIN_URL, Viewers, origin_of
 from kube.commands import apply, until
+from kube.production import PODS, prepared
 from kube.releases import Release
 from surface.releases import LAST
 
-VIEWERS, PODS = 60, 3
+VIEWERS = 60
 REDIRECTED_S = 30
 
 
@@ -48,3 +49,25 @@ def test_an_update_from_the_last_release_and_back(new_namespace, released_chart,
         note(f"to the {version} version in {took_s:.0f} s: {played}")
         assert played.segments > VIEWERS * took_s / 4, "at least a segment every four seconds"
         assert not played.failures
+
+
+@pytest.mark.timeout(1500)
+def test_the_installation_of_the_last_readme_is_updated_and_rolled_back(
+    namespaces, traefik_image, released_chart, tmp_path, note
+):
+    """With its production.yaml and its commands, behind Traefik. The StatefulSet stays, and nobody stalls."""
+    readme = (released_chart / "README.md").read_text("utf-8").partition("## Install it for viewers")[2]
+    with prepared(namespaces, traefik_image, tmp_path) as production:
+        reader, release = production.reader, production.release
+        (tmp_path / "production.yaml").write_text(code_blocks(readme, "yaml")[0])
+        reader.run(code_blocks(readme, "sh")[0].replace("helm/edge", str(released_chart.resolve())))
+        production.wait_for_pods(PODS)
+        (before,) = release.stateful_sets()
+        for block, image in enumerate((render().edge["image"], f"localhost/edge:{LAST}")):
+            with production.watched(note):
+                reader.follow("Update and roll back", block)
+                production.wait_for_pods(PODS)
+            (now,) = release.stateful_sets()
+            assert now["metadata"]["uid"] == before["metadata"]["uid"]
+            assert now["spec"]["template"]["spec"]["containers"][0]["image"] == image
+            reader.run("helm test edge")

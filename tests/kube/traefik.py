@@ -1,13 +1,20 @@
 """Traefik as the controller of Ingresses and of a Gateway."""
 
+import json
 import re
 from collections import Counter
 
-from kube.commands import apply, get, kubectl
+from kube.commands import apply, get, kubectl, run
 from kube.releases import READY_S
 
-NAMES = ["live.example.com", *(f"edge-{number}.edge.example.com" for number in range(24))]
+CITIES = ("mumbai", "pune", "delhi")
+NAMES = [
+    "live.example.com",
+    *(f"{name}.live.example.com" for name in (*CITIES, "west")),
+    *(f"edge-{number}.edge.example.com" for number in range(24)),
+]
 ROUTES = {"ingress": 8443, "gateway": 9443}  # the port of each
+_PORTS = ROUTES | {"thin": 8444}
 _SLOW_S = 3
 _GATEWAY_API = "gateway.networking.k8s.io"
 _READS = {
@@ -19,6 +26,8 @@ _READS = {
 
 class Traefik:
     """Serves the Ingresses of its own namespace with HTTPS at one address, and the Gateway `public` at another.
+
+    The address `thin` serves the Ingresses too, through a link that a test can narrow.
 
     It accepts X-Forwarded-For, as behind a load balancer, so that the viewers of one machine can have many addresses.
     It runs on the first machine, because in a cluster on one host only that machine has a kube-proxy.
@@ -37,6 +46,24 @@ class Traefik:
         """Delete what is not in the namespace."""
         kinds = "clusterrole,clusterrolebinding,ingressclass,gatewayclass"
         kubectl("delete", kinds, "-l", f"traefik={self._namespace}")
+
+    def narrow(self, kbps):
+        """Limit what the address `thin` sends, with a queue as in a router."""
+        (pod,) = get("pods", "-n", self._namespace, "-l", "app=traefik")
+
+        def ip(*words):
+            return json.loads(run("ip", "-json", *words))
+
+        (link,) = ip("link", "show", ip("route", "get", pod["status"]["podIP"])[0]["dev"])
+        (network,) = (one["name"] for one in ip("netns", "list") if one.get("id") == link["link_netnsid"])
+        run("ip", "-netns", network, "link", "add", "thin", "up", "type", "ifb")
+        commands = [
+            f"qdisc add dev thin root tbf rate {kbps}kbit burst 64kb latency 200ms",
+            "qdisc add dev eth0 clsact",
+            f"filter add dev eth0 egress u32 match ip sport {_PORTS['thin']} 0xffff "
+            "action mirred egress redirect dev thin",
+        ]
+        run("tc", "-netns", network, "-batch", "-", stdin="\n".join(commands))
 
     def statuses(self, route="ingress"):
         """How many responses had each status, by Traefik's own count."""
@@ -116,10 +143,10 @@ def _workload(namespace, image, machine):
         "imagePullPolicy": "IfNotPresent",
         "args": [
             "--global.checkNewVersion=false",
-            *(f"--entryPoints.{route}.address=:{port}" for route, port in ROUTES.items()),
-            *(f"--entryPoints.{route}.forwardedHeaders.insecure=true" for route in ROUTES),
-            "--entryPoints.ingress.http.tls=true",
-            "--entryPoints.ingress.asDefault=true",
+            *(f"--entryPoints.{route}.address=:{port}" for route, port in _PORTS.items()),
+            *(f"--entryPoints.{route}.forwardedHeaders.insecure=true" for route in _PORTS),
+            *(f"--entryPoints.{route}.http.tls=true" for route in ("ingress", "thin")),
+            *(f"--entryPoints.{route}.asDefault=true" for route in ("ingress", "thin")),
             f"--providers.kubernetesGateway.namespaces={namespace}",
             f"--providers.kubernetesIngress.namespaces={namespace}",
             "--metrics.prometheus=true",
@@ -134,7 +161,7 @@ def _workload(namespace, image, machine):
     user = {"runAsNonRoot": True, "runAsUser": 65532, "seccompProfile": {"type": "RuntimeDefault"}}
     pod = {"serviceAccountName": "traefik", "securityContext": user, "containers": [container]}
     objects = [{"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod | {"nodeName": machine}}]
-    for route, port in ROUTES.items():
+    for route, port in _PORTS.items():
         spec = {"selector": metadata["labels"], "ports": [{"port": 443, "targetPort": port}]}
         objects.append(
             {"apiVersion": "v1", "kind": "Service", "metadata": metadata | {"name": route}, "spec": spec}

@@ -8,7 +8,7 @@ from edge.kubernetes import events
 from edge.kubernetes.events import BURST, QUEUE_MAX, EventWriter, Pod
 from edge.kubernetes.platform import connect_kubernetes
 from edge.kubernetes.resources import ApiError
-from edge.model import GossipEvent
+from edge.model import GossipEvent, UrgentEvent
 from kubernetes_api.conftest import OWN, settings
 from kubernetes_api.fake_apiserver import NAMESPACE, pod
 from wait import until
@@ -43,7 +43,7 @@ async def test_name_conflict_is_an_event_that_is_sent_before_the_shutdown(server
     async with connect_kubernetes(settings()) as kubernetes:
         kubernetes.on_gossip_event(GossipEvent("joined", "edge-1", "edge-1 joined", 0.0))
         kubernetes.on_gossip_event(
-            GossipEvent("conflict", "edge-0", "another process gossips as edge-0", 0.0)
+            UrgentEvent("conflict", "edge-0", "another process gossips as edge-0", 0.0)
         )
     assert [event["reason"] for event in server.events] == ["NameConflict"]
 

@@ -106,6 +106,26 @@ async def test_deleted_pod_that_does_not_answer_is_unreachable_at_once(release):
     assert sum(node._kubernetes.confirmed_suspicions for node in nodes) >= 1
 
 
+async def test_a_zone_that_fails_is_an_event_but_not_one_that_shuts_down(release):
+    def told():
+        events = [one for one in release.server.events if one["involvedObject"]["name"] == "edge-0"]
+        return [(one["type"], one["reason"], one["message"]) for one in events if "Zone" in one["reason"]]
+
+    nodes = [await release.start(name) for name in HOSTS]
+    await joined(*nodes)
+    await release.running.stop("edge-1")
+    await release.running.crash("edge-2")
+    await release.server.delete("edge-2")
+    await until(told)
+    await asyncio.sleep(1)  # incarnations are in seconds
+    await release.start("edge-2")
+    await until(lambda: len(told()) > 1)
+    assert told() == [
+        ("Warning", "ZoneLost", "no node of the zone zone of edge-2 answers this pod"),
+        ("Normal", "ZoneBack", "the zone zone of edge-2 answers again"),
+    ]
+
+
 async def test_deletion_confirms_a_suspicion(release):
     nodes = [await release.start(name) for name in HOSTS]
     await joined(*nodes)

@@ -168,8 +168,8 @@ async def zone(**changes):
 
 async def test_zone_comes_from_the_slices(server):
     await server.put("edge-a", pod(OWN, "pune"), pod("10.0.0.3", "delhi"))
-    assert await zone(node__zone="configured") == "pune"
     assert await zone() == "pune"
+    assert await zone(node__zone="configured") == "configured"
 
 
 async def test_zone_is_known_when_the_pod_is_listed(server):
@@ -192,15 +192,15 @@ async def test_zone_can_come_from_the_label_of_the_machine(server):
     assert await zone(kubernetes__node_name="kubelet-1") == "pune"
 
 
-async def test_configured_zone_is_used_if_kubernetes_has_none(server, monkeypatch):
+async def test_a_pod_starts_without_a_zone_if_kubernetes_has_none(server, monkeypatch):
     await server.put("edge-a", pod(OWN))
-    assert await zone(node__zone="configured") == "configured"  # listed without a zone: no wait
+    assert await zone() == ""  # listed without a zone: no wait
     server.errors = {"list": 403, "node": 403}
-    assert await zone(node__zone="configured", kubernetes__node_name="kubelet-1") == "configured"
+    assert await zone(kubernetes__node_name="kubelet-1") == ""
     await server.stop()
     monkeypatch.setattr(platform, "ZONE_WAIT_S", 0.2)
     async with asyncio.timeout(3):
-        assert await zone(node__zone="configured", kubernetes__node_name="kubelet-1") == "configured"
+        assert await zone(kubernetes__node_name="kubelet-1") == ""
 
 
 async def test_missing_settings_and_credentials_are_rejected(monkeypatch, tmp_path):

@@ -15,7 +15,7 @@ from kube.commands import until
 from needs import OLDEST_PYTHON
 from trial.prerequisites import INOTIFY_FILE
 
-SCRIPT = Path(__file__).resolve().parents[2] / "manifests/try_kubernetes.py"
+MANIFESTS = Path(__file__).resolve().parents[2] / "manifests"
 USER_KUBECONFIG = "the user's own kubeconfig, which no program may read or change"
 START_S = 900
 
@@ -62,7 +62,21 @@ class Machine:
 
     def start(self, *options):
         """Run the trial until it has printed the addresses or has ended; returns its output."""
-        command = [shutil.which(OLDEST_PYTHON) or sys.executable, SCRIPT, "--folder", self.folder, *options]
+        self.process, output = self._run("try_kubernetes.py", options)
+        until(lambda: self.process.poll() is not None or "Ctrl-C" in output.read_text(), START_S, "it is up")
+        return output.read_text()
+
+    def play_match(self, *options):
+        """Run `make try-match`; its exit status and output."""
+        process, output = self._run("try_match.py", options)
+        try:
+            return process.wait(START_S), output.read_text()
+        finally:
+            process.kill()
+
+    def _run(self, script_name, options):
+        python = shutil.which(OLDEST_PYTHON) or sys.executable
+        command = [python, MANIFESTS / script_name, "--folder", self.folder, *options]
         if self.inotify_instances:
             (self.folder / "limit").write_text(f"{self.inotify_instances}\n")
             script = f'{shutil.which("mount")} --bind "$HOME/limit" {INOTIFY_FILE} && exec "$@"'
@@ -73,11 +87,9 @@ class Machine:
             "KUBECONFIG": str(self.folder / "user-kubeconfig"),
             "HELM_KUBEAPISERVER": "https://127.0.0.1:1",
         }
-        output = self.folder / "output"
+        output = self.folder / f"{script_name}.output"
         with output.open("w") as file:
-            self.process = subprocess.Popen(command, env=env, stdout=file, stderr=file)
-        until(lambda: self.process.poll() is not None or "Ctrl-C" in output.read_text(), START_S, "it is up")
-        return output.read_text()
+            return subprocess.Popen(command, env=env, stdout=file, stderr=file), output
 
     def stop(self):
         """Ctrl-C; the exit status."""

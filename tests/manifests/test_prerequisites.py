@@ -2,7 +2,6 @@
 
 import os
 import re
-import socket
 import sys
 
 import pytest
@@ -54,7 +53,7 @@ def test_all_missing_programs_are_named(machine):
         ({"docker": DENIED}, "sudo usermod -aG docker"),
         ({"docker": None, "podman": "exit 125"}, "podman machine start"),
         ({"helm": "echo v3.9.4+gdbc6d8e"}, "Update helm from 3.9 to 3.14 or newer"),
-        ({"kind": "echo kind v0.20.0 go1.20.4", "minikube": None}, "Update kind from 0.20 to 0.21 or newer"),
+        ({"kind": "echo kind v0.24.0 go1.22.6", "minikube": None}, "Update kind from 0.24 to 0.25 or newer"),
         ({"kubectl": "exit 126"}, "Install kubectl again"),
     ],
 )
@@ -63,12 +62,28 @@ def test_program_that_does_not_work_gets_one_sentence(machine, programs, message
     assert len(assert_stops_at_once(machine, message).splitlines()) == 2
 
 
-def test_wrong_files_and_busy_ports_are_reported_before_anything_is_created(machine):
+def test_wrong_files_are_reported_before_anything_is_created(machine):
     machine.install_scripts(**WORKING)
     assert_stops_at_once(machine, "--values: /no.yaml is not a file", "--values=/no.yaml")
     assert_stops_at_once(machine, "is not an archive of `make image`", f"--image={__file__}")
-    with socket.create_server(("127.0.0.1", 30001)):
-        assert_stops_at_once(machine, "port 30001 is in use")
+
+
+def test_a_match_needs_the_trial(machine):
+    machine.install_scripts(**WORKING | {"kubectl": '[ "$1" = version ]'})
+    status, output = machine.play_match()
+    assert (status, machine.take_calls("build")) == (1, [])
+    assert "start `make try-kubernetes` first" in output
+
+
+@pytest.mark.parametrize("is_rootless", ["true", "false"])
+def test_minikube_is_told_to_use_podman(machine, is_rootless):
+    minikube = 'echo "v1.38.1 rootless $MINIKUBE_ROOTLESS"; [ "$1" != start ]'
+    machine.install_scripts(
+        **WORKING | {"docker": STOPPED, "podman": f"echo {is_rootless}", "minikube": minikube}
+    )
+    assert f"rootless {is_rootless}" in machine.start("--tool=minikube", f"--image={machine.empty_archive()}")
+    (call,) = machine.take_calls("start")
+    assert {"--driver=podman", "--container-runtime=containerd"} <= {*call}
 
 
 def test_podman_is_used_by_trial_and_kind_if_docker_is_stopped(machine):

@@ -23,6 +23,7 @@ from wait import PATIENCE_S
 
 pytestmark = [pytest.mark.nightly, pytest.mark.integration, needs("docker-registry", "skopeo", "git", "npm")]
 
+ARCHITECTURES = ("amd64", "arm64")
 USER, PASSWORD = "releases", "a-password"
 PASSWORD_HASH = "$2b$04$DqRqyUS7SZuqIGipLJfNvupGjOJGr/mn24LjMY6THymmoqvBnzTvK"
 GH = '#!/bin/sh\nif [ "$2" = view ]; then test -e build/released; else echo "$@" > build/released; fi\n'
@@ -76,26 +77,28 @@ def tar_of(files):
     return packed.getvalue()
 
 
-def write_image(checkout, version=VERSION):
-    """In place of `make image`, which takes minutes: an image with only a bill of materials."""
-    layer = tar_of(
-        {"opt/edge/sbom.json": json.dumps({"metadata": {"component": {"version": version}}}).encode()}
-    )
+def write_images(checkout, version=VERSION):
+    """In place of `make images`, which takes minutes: images with only a bill of materials."""
+    (checkout / "build").mkdir(exist_ok=True)
+    for arch in ARCHITECTURES:
+        (checkout / f"build/edge-image-{arch}.tar").write_bytes(image_archive(arch, version))
+
+
+def image_archive(arch, version):
+    sbom = {"metadata": {"component": {"version": version, "arch": arch}}}
+    layer = tar_of({"opt/edge/sbom.json": json.dumps(sbom).encode()})
     config = {
+        "architecture": arch,
         "os": "linux",
         "rootfs": {"type": "layers", "diff_ids": [f"sha256:{sha256(layer).hexdigest()}"]},
     }
     files = {"config.json": config, "manifest.json": [{"Config": "config.json", "Layers": ["layer.tar"]}]}
-    archive = tar_of(
-        {name: json.dumps(value).encode() for name, value in files.items()} | {"layer.tar": layer}
-    )
-    (checkout / "build").mkdir(exist_ok=True)
-    (checkout / "build/edge-image.tar").write_bytes(archive)
+    return tar_of({name: json.dumps(value).encode() for name, value in files.items()} | {"layer.tar": layer})
 
 
 def release(checkout, *variables, status=0):
     run(checkout, "git", "tag", "--force", TAG)
-    make = ("make", f"--file={ROOT / 'Makefile'}", "--old-file=image", "--old-file=.venv/.installed-dev")
+    make = ("make", f"--file={ROOT / 'Makefile'}", "--old-file=images", "--old-file=.venv/.installed-dev")
     return run(
         checkout,
         *make,
@@ -107,10 +110,19 @@ def release(checkout, *variables, status=0):
     )
 
 
-def pull(name, folder, status=0):
+def pull(name, folder, status=0, arch="amd64"):
     """The last layer of an image or a chart; with a `status`, the error."""
     login = f"--src-creds={USER}:{PASSWORD}"
-    output = run(ROOT, "skopeo", "copy", login, f"docker://{name}", f"dir:{folder}", status=status)
+    output = run(
+        ROOT,
+        "skopeo",
+        f"--override-arch={arch}",
+        "copy",
+        login,
+        f"docker://{name}",
+        f"dir:{folder}",
+        status=status,
+    )
     if status:
         return output
     layer = json.loads((folder / "manifest.json").read_text())["layers"][-1]
@@ -118,14 +130,16 @@ def pull(name, folder, status=0):
 
 
 def test_release_has_image_chart_archives_and_bill_of_materials(checkout, registry):
-    write_image(checkout)
+    write_images(checkout)
     release(checkout)
     out, image = checkout / "dist", f"{registry}/edge:{VERSION}"
-    with tarfile.open(pull(image, checkout / "build/image")) as layer:
-        assert (
-            layer.extractfile("opt/edge/sbom.json").read() == (out / f"edge-{VERSION}.sbom.json").read_bytes()
-        )
-    digest = sha256((checkout / "build/image/manifest.json").read_bytes()).hexdigest()
+    for arch in ARCHITECTURES:
+        with tarfile.open(pull(image, checkout / f"build/{arch}", arch=arch)) as layer:
+            sbom = layer.extractfile("opt/edge/sbom.json").read()
+        assert sbom == (out / f"edge-{VERSION}-{arch}.sbom.json").read_bytes()
+        assert arch.encode() in sbom
+    index = run(ROOT, "skopeo", "inspect", "--raw", f"--creds={USER}:{PASSWORD}", f"docker://{image}")
+    digest = sha256(index.encode()).hexdigest()
     assert (out / f"edge-{VERSION}.image.txt").read_text() == f"{image}@sha256:{digest}\n"
 
     chart = out / f"edge-{VERSION}.tgz"
@@ -137,7 +151,7 @@ def test_release_has_image_chart_archives_and_bill_of_materials(checkout, regist
     assert image in manifests
     assert "localhost/edge" not in manifests
 
-    assert run(out, "sha256sum", "--check", "SHA256SUMS").count(": OK") == 7
+    assert run(out, "sha256sum", "--check", "SHA256SUMS").count(": OK") == 8
     assert {file.name for file in out.glob("*.tar")} == {
         f"edge-{VERSION}-linux-{machine}.tar" for machine in ("x86_64", "aarch64")
     }
@@ -157,10 +171,16 @@ def test_release_has_image_chart_archives_and_bill_of_materials(checkout, regist
     ],
 )
 def test_after_a_mistake_nothing_is_published(checkout, registry, variables, version, message):
-    write_image(checkout, version)
+    write_images(checkout, version)
     error = release(checkout, "--old-file=archives", *variables, status=2)
     assert message in error
     assert "Traceback" not in error
     assert not (checkout / "build/released").exists()
     for name in ("edge", "charts/edge"):
         assert "manifest unknown" in pull(f"{registry}/{name}:{VERSION}", checkout / "build/pulled", status=1)
+
+
+def test_an_image_that_was_not_built_for_arm_is_refused(checkout, registry):
+    write_images(checkout)
+    (checkout / "build/edge-image-arm64.tar").write_bytes(image_archive("amd64", VERSION))
+    assert "edge-image-arm64.tar is for amd64" in release(checkout, "--old-file=archives", status=2)

@@ -14,6 +14,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Any, NamedTuple
 from urllib.parse import urljoin, urlsplit
@@ -30,6 +31,7 @@ HAS_ORIGIN = os.environ.get("CHECK_HAS_ORIGIN") == "true"
 PATH_EXISTS = os.environ.get("CHECK_PATH_EXISTS") == "true"  # else the origin may answer 404
 ENTRIES = os.environ.get("CHECK_ENTRIES", "").replace(",", " ").split()  # URLs of an Ingress or a Gateway
 PODS_ARE_PUBLIC = os.environ.get("CHECK_PODS_ARE_PUBLIC") == "true"  # else they have addresses of the cluster
+IS_EXPOSED = os.environ.get("CHECK_IS_EXPOSED") == "true"  # viewers come from outside the cluster
 TRUSTS_NOBODY = os.environ.get("CHECK_TRUSTS_NOBODY") == "true"  # the list of proxies is empty on purpose
 PROXY = os.environ.get("CHECK_PROXY", "")  # URL of the proxies' Service, if it has PreferSameNode
 MACHINE = os.environ.get("CHECK_MACHINE", "")  # of this pod
@@ -172,12 +174,19 @@ def members() -> str:
 
 
 def check_node(url: str, *, is_public: bool = False) -> None:
-    """A node answers at this URL, and not just a proxy. This needs neither an origin nor a token."""
+    """A node answers at this URL, and sends viewers where they can go. This needs neither an origin nor a token."""
     if is_public and url.startswith("https:"):
         verify_certificate(url)
     response = request(f"{url}/v1/route?path=/&format=json")
     if response.status != 200 or b'"node"' not in response.body:
         raise AttemptError(f"{response}, not with the choice of a node")
+    chosen = json.loads(response.body)["url"]
+    host = urlsplit(chosen).hostname or ""
+    if IS_EXPOSED and host in (urlsplit(pod).hostname for pod in pods()) and not ip_address(host).is_global:
+        raise AttemptError(
+            f"viewers are sent to {shown(chosen)}, which only the cluster can reach: "
+            "set domain to the name that they use"
+        )
 
 
 def is_reachable(url: str) -> bool:

@@ -1,4 +1,4 @@
-"""Removes the owners of `spec.replicas` from a StatefulSet: `disown.py NAMESPACE NAME`. Standard library only.
+"""Removes the owners of `spec.replicas` from StatefulSets: `disown.py NAMESPACE NAME…`. Standard library only.
 
 Helm 4 applies objects on the server, which refuses to change a field that `kubectl scale` or an autoscaler has set.
 A field without an owner can be changed by anybody, and stays as it is if a revision does not contain it.
@@ -44,7 +44,7 @@ def without_replicas(managers: list[dict[str, Any]]) -> list[dict[str, Any]]:
     return [manager for manager in managers if manager["fieldsV1"]]
 
 
-def main(namespace: str, name: str) -> None:
+def disown(namespace: str, name: str) -> None:
     """Try a few times. A failure is only printed: it must not stop a rollback that has no conflict."""
     path = f"/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}"
     for _ in range(ATTEMPTS):
@@ -57,10 +57,13 @@ def main(namespace: str, name: str) -> None:
             )
         except OSError as error:
             print(f"{path}: {error}", file=sys.stderr)
+            if getattr(error, "code", None) == 404:  # a zone that is new in this revision
+                return
             time.sleep(1)
         else:
             return
 
 
 if __name__ == "__main__":
-    main(*sys.argv[1:])
+    for one in sys.argv[2:]:
+        disown(sys.argv[1], one)

@@ -1,16 +1,9 @@
 {{/* The TOML file. JSON is valid TOML for strings, numbers, booleans and lists of these. Defaults of the chart belong here and
 not into variables, which would override those of the user. */}}
 {{- define "edge.toml" -}}
-{{- $config := deepCopy (.Values.config | default dict) -}}
-{{- with include "edge.defaultReadyDelay" . -}}
-  {{- $_ := set $config "node" (set ($config.node | default dict) "ready_delay_s" (int .)) -}}
-{{- end -}}
+{{- $config := deepCopy .Values.config -}}
 {{- with include "edge.defaultProxies" . -}}
   {{- $_ := set $config "routing" (set ($config.routing | default dict) "trusted_proxies" (splitList "," .)) -}}
-{{- end -}}
-{{- /* The free room of a volume says nothing about its sizeLimit, above which Kubernetes evicts the pod. */ -}}
-{{- if and (ne (($config.log).access_path | default "-") "-") (not (hasKey ($config.log | default dict) "access_keep_s")) -}}
-  {{- $_ := set $config.log "access_keep_s" 0 -}}
 {{- end -}}
 {{- range $section, $fields := $config }}
 [{{ $section }}]
@@ -43,8 +36,7 @@ not into variables, which would override those of the user. */}}
 
 {{/* The default of `node.ready_delay_s`, for the proxy, load balancer or Ingress in front of a pod; else empty. */}}
 {{- define "edge.defaultReadyDelay" -}}
-{{- $isUnset := kindIs "invalid" ((.Values.config).node).ready_delay_s -}}
-{{- if and $isUnset (or (eq .Values.public.advertise "template") (include "edge.hasProxy" .)) -}}5{{- end -}}
+{{- if or (eq .Values.public.advertise "template") (include "edge.hasProxy" .) -}}5{{- end -}}
 {{- end -}}
 
 {{/* URL scheme of the admin port. */}}

@@ -31,7 +31,7 @@
 {{- end -}}
 {{- if or $dns.domain $dns.servers $dns.zoneAddresses -}}
   {{- if not (and $dns.domain $dns.zoneAddresses .Values.public.zoneUrl) -}}
-    {{- fail "routing by DNS needs dns.domain, public.zoneUrl, and the IP addresses of that URL in dns.zoneAddresses" -}}
+    {{- fail "routing by DNS needs domain, and the IP address for viewers as the address of each zone. A release without zones needs dns.domain, public.zoneUrl, and the IP addresses of that URL in dns.zoneAddresses" -}}
   {{- end -}}
   {{- if gt (len (join "," $dns.zoneAddresses)) 63 -}}
     {{- fail "dns.zoneAddresses has more than 63 characters, with a comma between addresses: list fewer" -}}

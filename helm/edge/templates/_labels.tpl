@@ -1,9 +1,13 @@
-{{/* Labels. Values are quoted, because a release may be named true or 123. Arguments: (dict "root" $ "component" "…"). */}}
+{{/* Labels. Values are quoted, because a release may be named true or 123. Arguments: (dict "root" $ "component" "…").
+With the context of a zone as the root, they also name that zone. */}}
 
 {{- define "edge.selector" -}}
 app.kubernetes.io/name: {{ include "edge.name" .root | quote }}
 app.kubernetes.io/instance: {{ .root.Release.Name | quote }}
 app.kubernetes.io/component: {{ .component | quote }}
+{{- with .root.Zone }}
+edge/zone: {{ quote . }}
+{{- end }}
 {{- end -}}
 
 {{- define "edge.labels" -}}

@@ -53,6 +53,7 @@ readinessProbe:
   image: {{ include "edge.image" . | quote }}
   imagePullPolicy: {{ .Values.image.pullPolicy }}
   args: ["nginx-config", "--config", "/etc/edge/config/edge.toml", "--to", "/etc/edge/nginx/nginx.conf"]
+  terminationMessagePolicy: FallbackToLogsOnError
   env:
     {{- include "edge.env" . | trim | nindent 4 }}
     {{- with .Values.extraEnv }}
@@ -83,6 +84,7 @@ readinessProbe:
   image: {{ include "edge.imageOf" (dict "root" . "image" .Values.nginx.image) | quote }}
   imagePullPolicy: {{ .Values.nginx.image.pullPolicy }}
   command: {{ concat (list "/bin/sh" "/etc/edge/config/nginx.sh" "/etc/edge/nginx/nginx.conf" (include "edge.nginxFolder" .)) $files | toJson }}
+  terminationMessagePolicy: FallbackToLogsOnError
   env:
     # nginx keeps serving while the node drains, and stops after the node has left the cluster.
     - name: LEAVE_AFTER_S

@@ -38,6 +38,7 @@ topologySpreadConstraints:
   image: {{ include "edge.image" . | quote }}
   imagePullPolicy: {{ .Values.image.pullPolicy }}
   args: ["tune-tcp"]
+  terminationMessagePolicy: FallbackToLogsOnError
   resources:
     {{- include "edge.resources" . | nindent 4 }}
   securityContext:
@@ -63,7 +64,7 @@ topologySpreadConstraints:
 {{- define "edge.volumes" -}}
 - name: config
   configMap:
-    name: {{ include "edge.fullname" . | quote }}
+    name: {{ include "edge.zoneName" . | quote }}
 - name: keys
   secret:
     secretName: {{ include "edge.keysSecret" . | quote }}

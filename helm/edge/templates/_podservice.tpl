@@ -1,7 +1,7 @@
 {{/* The number of Services of pods for viewers. Pods that an upgrade removes keep theirs until the next one, because they
 drain first. Behind an Ingress or a Gateway, Services cost nothing, so there are also some for `kubectl scale`. */}}
 {{- define "edge.podServiceCount" -}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "edge.fullname" .) | default dict -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "edge.zoneName" .) | default dict -}}
 {{- $spare := ternary .Values.autoscaling.maxReplicas 0 (and (ne (include "edge.podRoutes" .) "") (eq .Values.public.podService.type "ClusterIP")) -}}
 {{ max (include "edge.podsMax" .) (dig "status" "replicas" 0 $running) $spare }}
 {{- end -}}
@@ -37,7 +37,7 @@ drain first. Behind an Ingress or a Gateway, Services cost nothing, so there are
 
 {{/* Name, host and port of one pod in `url`, in which {pod} and {ordinal} stand for it, as JSON. */}}
 {{- define "edge.addressOfPod" -}}
-{{- $pod := printf "%s-%d" (include "edge.fullname" .root) (int .ordinal) -}}
+{{- $pod := printf "%s-%d" (include "edge.zoneName" .root) (int .ordinal) -}}
 {{- $url := .url | replace "{pod}" $pod | replace "{ordinal}" (toString .ordinal) | replace "{namespace}" .root.Release.Namespace -}}
 {{- /* A host name that contains {node} or {hostIP} is unknown until the pod is scheduled. */ -}}
 {{- $known := not (regexMatch "{(node|hostIP)}" $url) -}}
@@ -98,9 +98,11 @@ spec:
 {{- define "edge.podAddresses" -}}
 {{- $found := list -}}
 {{- $given := include "edge.podServiceValues" . | fromJson -}}
-{{- range $ordinal := until (int (include "edge.podServiceCount" .)) -}}
-  {{- $one := dict "root" $ "ordinal" $ordinal "url" $.Values.public.template "given" $given -}}
-  {{- $found = append $found (include "edge.addressOfPod" $one | fromJson) -}}
+{{- range $zone := .Zones -}}
+  {{- range $ordinal := until (int (include "edge.podServiceCount" $zone)) -}}
+    {{- $one := dict "root" $zone "ordinal" $ordinal "url" $.Values.public.template "given" $given -}}
+    {{- $found = append $found (include "edge.addressOfPod" $one | fromJson) -}}
+  {{- end -}}
 {{- end -}}
 {{ toJson $found }}
 {{- end -}}

@@ -7,7 +7,7 @@ has not, Kubernetes resets it to 1. So a release that gets an autoscaler keeps t
 {{- if not $a.enabled -}}
 {{ int .Values.replicas }}
 {{- else -}}
-  {{- $name := include "edge.fullname" . -}}
+  {{- $name := include "edge.zoneName" . -}}
   {{- $pods := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
   {{- $scaler := dict -}}
   {{- if eq $a.type "keda" -}}
@@ -40,7 +40,7 @@ has not, Kubernetes resets it to 1. So a release that gets an autoscaler keeps t
 
 {{/* `yes` if this revision changes a number of pods that Helm has not set. */}}
 {{- define "edge.replicasConflict" -}}
-{{- $pods := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "edge.fullname" .) -}}
+{{- $pods := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "edge.zoneName" .) -}}
 {{- $replicas := include "edge.replicas" . -}}
 {{- if and $pods $replicas (ne (int $replicas) (int ($pods.spec).replicas)) -}}
   {{- range $pods.metadata.managedFields -}}
@@ -52,9 +52,15 @@ has not, Kubernetes resets it to 1. So a release that gets an autoscaler keeps t
 {{/* KEDA triggers by the load of the nodes, and by the viewers that planned events need. Load is viewers over capacity. */}}
 {{- define "edge.loadTriggers" -}}
 {{- $of := printf "namespace=%q,job=%q" .Release.Namespace .Release.Name -}}
+{{- $needed := printf "max(edge_schedule_needed_streams{%s})" $of -}}
+{{- with .Zone -}}
+  {{- /* An event that names no zones is divided among all. */ -}}
+  {{- $needed = printf "(max(edge_schedule_zone_needed_streams{%s,zone=%q}) or %s / %d)" $of . $needed (len $.Values.zones) -}}
+  {{- $of = printf "%s,pod=~\"%s-[0-9]+\"" $of (include "edge.zoneName" $) -}}
+{{- end -}}
 {{- $keda := .Values.autoscaling.keda -}}
 {{- $capacity := printf "(edge_safe_load_viewers{%s} > 0)" $of -}}
-{{- range list (printf "sum(edge_streams{%s} / ignoring (binding) %s)" $of $capacity) (printf "max(edge_schedule_needed_streams{%s}) / avg(%s)" $of $capacity) }}
+{{- range list (printf "sum(edge_streams{%s} / ignoring (binding) %s)" $of $capacity) (printf "%s / avg(%s)" $needed $capacity) }}
 - type: prometheus
   metadata:
     serverAddress: {{ $keda.prometheusUrl | quote }}

@@ -46,7 +46,7 @@ services{{ with include "edge.userMounts" . }}-{{ sha256sum . | trunc 8 }}{{ end
 
 {{/* The files that pods with other mounts read until they are replaced, as a JSON map. */}}
 {{- define "edge.earlierServicesFiles" -}}
-{{- $name := include "edge.fullname" . -}}
+{{- $name := include "edge.zoneName" . -}}
 {{- $stored := (lookup "v1" "ConfigMap" .Release.Namespace $name).data | default dict -}}
 {{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
 {{- $isUpdating := ne (dig "status" "updatedReplicas" 0 $running | int) (dig "status" "replicas" 0 $running | int) -}}

@@ -1,7 +1,11 @@
+{{- include "edge.derive" . }}
+{{- range .Zones }}
+{{- $ := . }}
+---
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- include "edge.metadata" (dict "root" $ "name" (include "edge.fullname" .) "component" "node") | nindent 2 }}
+  {{- include "edge.metadata" (dict "root" $ "name" (include "edge.zoneName" .) "component" "node") | nindent 2 }}
 data:
   edge.toml: |
     {{- include "edge.toml" . | trim | nindent 4 | include "edge.trimEmptyLines" }}
@@ -10,6 +14,10 @@ data:
   {{- with include "edge.earlierServicesFiles" . | fromJson }}
   {{- toYaml . | nindent 2 }}
   {{- end }}
+  {{- with include "edge.places" . }}
+  places.txt: |
+    {{- trim . | nindent 4 }}
+  {{- end }}
   {{- if .Values.dns.servers }}
   records.zone: {{ join "\n" .Values.dns.records | quote }}
   {{- end }}
@@ -17,3 +25,4 @@ data:
   nginx.sh: |
     {{- .Files.Get "files/nginx.sh" | trim | nindent 4 | include "edge.trimEmptyLines" }}
   {{- end }}
+{{- end }}

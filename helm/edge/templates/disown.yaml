@@ -1,11 +1,16 @@
+{{- include "edge.derive" . }}
 {{- /* A hook that lets Helm 4 set the number of pods after others have changed it; see files/disown.py. Each revision has it
 for rollbacks, because nobody knows yet what will have happened by then. An upgrade runs it only if it would have a conflict.
 Without a cluster, as for `helm template` and Argo CD, `lookup` returns no list, and there is no hook. */ -}}
 {{- $isHelm4 := semverCompare ">=4.0.0-0" .Capabilities.HelmVersion.Version -}}
 {{- if and $isHelm4 .Values.rbac.create (lookup "apps/v1" "StatefulSet" .Release.Namespace "") }}
-{{- $pods := include "edge.fullname" . -}}
-{{- $name := printf "%s-disown" $pods -}}
-{{- $events := ternary "pre-upgrade,pre-rollback" "pre-rollback" (ne (include "edge.replicasConflict" .) "") -}}
+{{- $name := printf "%s-disown" (include "edge.fullname" .) -}}
+{{- $sets := list -}}
+{{- $events := "pre-rollback" -}}
+{{- range .Zones -}}
+  {{- $sets = append $sets (include "edge.zoneName" .) -}}
+  {{- if include "edge.replicasConflict" . -}}{{- $events = "pre-upgrade,pre-rollback" -}}{{- end -}}
+{{- end -}}
 {{- $hook := dict "helm.sh/hook" $events "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded,hook-failed" -}}
 {{- $byUs := dict "root" $ "name" $name "component" "disown" -}}
 {{- $metadata := include "edge.metadata" (merge (dict "own" $hook) $byUs) -}}
@@ -21,7 +26,7 @@ metadata:
 rules:
   - apiGroups: ["apps"]
     resources: ["statefulsets"]
-    resourceNames: [{{ $pods | quote }}]
+    resourceNames: {{ toJson $sets }}
     verbs: ["get", "patch"]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -68,7 +73,7 @@ spec:
     - name: disown
       image: {{ include "edge.image" $ | quote }}
       imagePullPolicy: {{ .Values.image.pullPolicy }}
-      command: {{ list "python3" "-c" (.Files.Get "files/disown.py") .Release.Namespace $pods | toJson }}
+      command: {{ concat (list "python3" "-c" (.Files.Get "files/disown.py") .Release.Namespace) $sets | toJson }}
       resources:
         {{- toYaml .Values.tests.resources | nindent 8 }}
       securityContext:

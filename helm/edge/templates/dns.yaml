@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- range $name, $given := .Values.dns.loadBalancers }}
 {{- if $given }}
 ---

@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- range .Values.extraManifests }}
 ---
 {{ if kindIs "string" . }}{{ tpl . $ }}{{ else }}{{ toYaml . }}{{ end }}

@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- if .Values.networkPolicy.enabled }}
 {{- $np := .Values.networkPolicy -}}
 {{- $ports := list -}}

@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- with include "edge.ordersConfigMap" . }}
 apiVersion: v1
 kind: ConfigMap

@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- $kubernetes := .Values.discovery.kubernetes -}}
 {{- if .Values.serviceAccount.create }}
 apiVersion: v1

@@ -1,6 +1,5 @@
+{{- include "edge.derive" . }}
 {{- $name := include "edge.fullname" . -}}
-{{- $backend := dict "name" $name "port" .Values.service.port -}}
-{{- if include "edge.usesProxy" . -}}{{- $backend = dict "name" (include "edge.proxyName" .) "port" 80 -}}{{- end -}}
 {{- with .Values.ingress }}
 {{- if .enabled }}
 apiVersion: networking.k8s.io/v1
@@ -11,12 +10,13 @@ spec:
   {{- with .className }}
   ingressClassName: {{ . | quote }}
   {{- end }}
-  {{- with .tls }}
+  {{- with include "edge.ingressTls" $ | fromJsonArray }}
   tls:
     {{- toYaml . | nindent 4 }}
   {{- end }}
   rules:
     {{- range .hosts }}
+    {{- $backend := include "edge.backend" (dict "root" $ "host" .host) | fromJson }}
     - host: {{ .host | quote }}
       http:
         paths:
@@ -48,15 +48,27 @@ spec:
 {{- end }}
 {{- with .Values.httpRoute }}
 {{- if .enabled }}
+{{- /* A route for each Service. */}}
+{{- $routes := dict }}
+{{- range .hostnames | default (list "") }}
+{{- $backend := include "edge.backend" (dict "root" $ "host" .) | fromJson }}
+{{- $key := ternary $name $backend.name (eq $backend.name (include "edge.proxyName" $)) }}
+{{- $hosts := append (dig $key "hosts" list $routes) . | compact }}
+{{- $_ := set $routes $key (dict "component" "public" "hosts" $hosts "backend" $backend) }}
+{{- end }}
+{{- range ternary (include "edge.podAddresses" $ | fromJsonArray) list .pods }}
+{{- $_ := set $routes .pod (dict "component" "pod" "hosts" (list .host) "backend" (dict "name" .pod "port" .port)) }}
+{{- end }}
+{{- range $key, $_ := $routes }}
 ---
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
 metadata:
-  {{- include "edge.metadata" (dict "root" $ "name" $name "component" "public" "own" .annotations) | nindent 2 }}
+  {{- include "edge.metadata" (dict "root" $ "name" $key "component" .component "own" $.Values.httpRoute.annotations) | nindent 2 }}
 spec:
   parentRefs:
-    {{- toYaml .parentRefs | nindent 4 }}
-  {{- with .hostnames }}
+    {{- toYaml $.Values.httpRoute.parentRefs | nindent 4 }}
+  {{- with .hosts }}
   hostnames: {{ toJson . }}
   {{- end }}
   rules:
@@ -65,27 +77,8 @@ spec:
             type: PathPrefix
             value: /
       backendRefs:
-        - name: {{ $backend.name | quote }}
-          port: {{ int $backend.port }}
-      {{- with include "edge.routeTimeout" $ }}
-      timeouts:
-        request: {{ . | quote }}
-      {{- end }}
-{{- $route := . }}
-{{- range ternary (include "edge.podAddresses" $ | fromJsonArray) list .pods }}
----
-apiVersion: gateway.networking.k8s.io/v1
-kind: HTTPRoute
-metadata:
-  {{- include "edge.metadata" (dict "root" $ "name" .pod "component" "pod" "own" $route.annotations) | nindent 2 }}
-spec:
-  parentRefs:
-    {{- toYaml $route.parentRefs | nindent 4 }}
-  hostnames: {{ list .host | toJson }}
-  rules:
-    - backendRefs:
-        - name: {{ .pod | quote }}
-          port: {{ int .port }}
+        - name: {{ .backend.name | quote }}
+          port: {{ int .backend.port }}
       {{- with include "edge.routeTimeout" $ }}
       timeouts:
         request: {{ . | quote }}

@@ -1,7 +1,11 @@
-{{- $name := include "edge.fullname" . -}}
+{{- include "edge.derive" . }}
+{{- range .Zones }}
+{{- $ := . }}
+{{- $name := include "edge.zoneName" . -}}
 {{- $a := .Values.autoscaling -}}
 {{- $metadata := include "edge.metadata" (dict "root" $ "name" $name "component" "node") -}}
 {{- if and .Values.podDisruptionBudget.enabled (gt (int (include "edge.podsMin" .)) 1) }}
+---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -71,4 +75,5 @@ spec:
     horizontalPodAutoscalerConfig:
       behavior:
         {{- include "edge.scalingBehavior" . | nindent 8 }}
+{{- end }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- /* Upgrades look up the existing Secrets and keep their content, including keys that were rotated manually. `helm template`
 and Argo CD cannot look them up: use existingSecret there. */ -}}
 {{- $keys := printf "%s-keys" (include "edge.fullname" .) }}

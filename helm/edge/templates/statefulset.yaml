@@ -1,12 +1,15 @@
-{{- include "edge.check" . -}}
+{{- include "edge.derive" . }}
+{{- range .Zones }}
+{{- $ := . }}
 {{- $kubernetes := .Values.discovery.kubernetes.enabled -}}
 {{- $byUs := dict "root" $ "component" "node" -}}
-{{- $replicas := include "edge.replicas" . -}}
+{{- $replicas := include "edge.replicas" . }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   {{- $kept := ternary (dict "edge/replicas" "kept") dict (and .Values.autoscaling.enabled (ne $replicas "")) }}
-  {{- include "edge.metadata" (merge (dict "name" (include "edge.fullname" .) "own" $kept) $byUs) | nindent 2 }}
+  {{- include "edge.metadata" (merge (dict "name" (include "edge.zoneName" .) "own" $kept) $byUs) | nindent 2 }}
 spec:
   serviceName: {{ include "edge.headless" . | quote }}
   {{- with $replicas }}
@@ -60,6 +63,8 @@ spec:
           image: {{ include "edge.image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           args: ["run", "--config", "/etc/edge/config/edge.toml"]
+          # `kubectl describe` then shows why the node has not started.
+          terminationMessagePolicy: FallbackToLogsOnError
           env:
             {{- include "edge.env" . | trim | nindent 12 }}
             {{- with .Values.extraEnv }}
@@ -183,3 +188,4 @@ spec:
   {{- if .Values.cache.persistence.enabled }}
   {{- include "edge.claims" . | trim | nindent 2 }}
   {{- end }}
+{{- end }}

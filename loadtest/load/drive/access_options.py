@@ -8,7 +8,7 @@ from typing import Any, get_args
 import click
 from yarl import URL
 
-from edge.model import ConfigError
+from edge.model import Address, ConfigError
 from edge.net.text_files import read_text
 from edge.player.access import Access, Ticket, signing_key, tls_context, without_secrets
 from edge.player.requester import CmcdMode
@@ -30,6 +30,11 @@ _OPTIONS = (
     click.option("--cookie", "cookies", multiple=True, metavar="NAME=VALUE", help="For the host of the URL."),
     click.option("--keep-query", is_flag=True, help="Add the query of the URL to all requests."),
     click.option("--ca-file", metavar="FILE", help="Certificates of private authorities, as PEM."),
+    click.option(
+        "--connect-to",
+        metavar="HOST:PORT",
+        help="Send all requests there, in place of the hosts in their URLs.",
+    ),
     click.option(
         "--cmcd",
         type=click.Choice(get_args(CmcdMode)),
@@ -55,6 +60,7 @@ def read_access(options: Mapping[str, Any], urls: Sequence[str]) -> Access:
         headers=tuple(_pair("--header", one, ":") for one in options["headers"]),
         cookies=tuple(_pair("--cookie", part, "=") for one in options["cookies"] for part in one.split(";")),
         ca_file=options["ca_file"] or "",
+        connect_to=Address.parse(options["connect_to"], "--connect-to") if options["connect_to"] else None,
         keep_query=options["keep_query"],
         cmcd=options["cmcd"],
     )

@@ -55,6 +55,8 @@ async def drive_with_progress(
             failed += sums["failed"]
             text = f"{sums['viewers']:,} viewers, {sums['stalled']:,} stalled, {8 * sums['bytes'] / 1e6:,.0f} Mb/s"
             text += f", {failed:,.0f} requests failed"
+            if setting.of > 1:
+                text = f"on this machine of {setting.of}: {text}"
             progress.update(task, completed=done_s, text=text)
             if not console.is_terminal and not done_s % _LOG_EVERY_S:
                 console.print(f"{done_s} s of {setting.seconds:.0f}: {text}")

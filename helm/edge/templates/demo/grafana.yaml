@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- if include "edge.demoMonitoring" . }}
 {{- $own := dict "root" $ "component" "grafana" "name" (printf "%s-grafana" (include "edge.fullname" .)) "port" 3000 -}}
 {{- $dashboards := "/etc/edge/dashboards" -}}

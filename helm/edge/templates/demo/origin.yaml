@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- if .Values.demo.origin.enabled }}
 {{- $name := printf "%s-origin" (include "edge.fullname" .) -}}
 {{- $byUs := dict "root" $ "component" "origin" -}}

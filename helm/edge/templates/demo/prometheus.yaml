@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- if include "edge.demoMonitoring" . }}
 {{- $own := dict "root" $ "component" "prometheus" "name" (printf "%s-prometheus" (include "edge.fullname" .)) "port" 9090 -}}
 {{- $files := dict "prometheus.yml" (include "edge.prometheusConfig" .) "alerts.yaml" (include "edge.ruleFile" .) -}}

@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- if .Values.demo.viewers.count }}
 {{- $name := printf "%s-viewers" (include "edge.fullname" .) -}}
 {{- $byUs := dict "root" $ "component" "viewers" -}}
@@ -25,14 +26,6 @@ spec:
             - demo-viewers
             - --viewers={{ int .Values.demo.viewers.count }}
             - --node=any=http://{{ include "edge.fullname" . }}:{{ int .Values.service.port }}
-            {{- if and (eq .Values.public.advertise "template") .Values.public.podService.enabled }}
-            {{- /* A loopback address is a forwarded port of the user's machine. Here, the pod's Service stands for it. */}}
-            {{- range include "edge.podAddresses" . | fromJsonArray }}
-            {{- if has .host (list "127.0.0.1" "localhost") }}
-            - --connect-to={{ .host }}:{{ int .port }}={{ .pod }}:{{ int .port }}
-            {{- end }}
-            {{- end }}
-            {{- end }}
           resources:
             {{- toYaml .Values.demo.viewers.resources | nindent 12 }}
           securityContext:

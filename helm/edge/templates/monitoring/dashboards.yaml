@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- $given := .Values.monitoring.dashboards }}
 {{- if $given.enabled }}
 {{- range $path, $_ := .Files.Glob "dashboards/*.json" }}

@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- $monitoring := .Values.monitoring -}}
 {{- range $kind := list "ServiceMonitor" "PodMonitor" }}
 {{- $given := get $monitoring (ternary "serviceMonitor" "podMonitor" (eq $kind "ServiceMonitor")) }}

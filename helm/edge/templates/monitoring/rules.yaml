@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- $given := .Values.monitoring.prometheusRule }}
 {{- if $given.enabled }}
 apiVersion: monitoring.coreos.com/v1

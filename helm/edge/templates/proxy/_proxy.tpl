@@ -2,12 +2,22 @@
 
 {{/* `yes` if the proxies run. */}}
 {{- define "edge.hasProxy" -}}
-{{- if and .Values.proxy.enabled (or .Values.ingress.enabled .Values.httpRoute.enabled) -}}yes{{- end -}}
+{{- if and .Values.proxy.enabled (include "edge.hasController" .) -}}yes{{- end -}}
 {{- end -}}
 
-{{/* `yes` if the Ingress or the HTTPRoute leads to the proxies. A running release starts them one upgrade earlier. */}}
+{{/* `yes` if the Ingress or the HTTPRoute leads to the proxies. */}}
 {{- define "edge.usesProxy" -}}
-{{- if and (include "edge.hasProxy" .) .Values.public.zoneUrl -}}yes{{- end -}}
+{{- if and (include "edge.hasProxy" .) .Values.public.zoneUrl (not (include "edge.startsProxy" .)) -}}yes{{- end -}}
+{{- end -}}
+
+{{/* `yes` if a release that has viewers gets its proxies with this upgrade. Viewers are sent there with the next one. */}}
+{{- define "edge.startsProxy" -}}
+{{- if and (include "edge.hasProxy" .) (not (lookup "apps/v1" "DaemonSet" .Release.Namespace (include "edge.proxyName" .))) -}}
+  {{- $name := include "edge.fullname" . -}}
+  {{- $ingress := and .Values.ingress.enabled (lookup "networking.k8s.io/v1" "Ingress" .Release.Namespace $name) -}}
+  {{- $route := and .Values.httpRoute.enabled (lookup "gateway.networking.k8s.io/v1" "HTTPRoute" .Release.Namespace $name) -}}
+  {{- if or $ingress $route -}}yes{{- end -}}
+{{- end -}}
 {{- end -}}
 
 {{- define "edge.proxyName" -}}
@@ -19,14 +29,44 @@
 {{- if and (semverCompare ">=1.34.0-0" .Capabilities.KubeVersion.Version) (not .Values.proxy.localOnly) -}}yes{{- end -}}
 {{- end -}}
 
+{{/* Room for the pods of a zone. In an update, each may have an old and a new address. Rounded up, so that scaling seldom restarts
+the proxies. */}}
+{{- define "edge.haproxySlots" -}}
+{{ div (max (include "edge.podsMax" .) .Values.autoscaling.maxReplicas | add 31) 32 | mul 64 }}
+{{- end -}}
+
+{{/* The pods of a context: (dict "root" … "name" … "slots" …). */}}
+{{- define "edge.haproxyBackend" -}}
+{{- $domain := printf "%s.svc.%s" .root.Release.Namespace .root.Values.clusterDomain -}}
+backend {{ .name }}
+    http-request disable-l7-retry unless METH_GET
+    # A viewer stays at one pod, unless that has twice its share of requests, as with many viewers behind one NAT.
+    balance hash var(txn.viewer)
+    hash-type consistent
+    hash-balance-factor 200
+.if version_atleast(3.0)
+    # All proxies choose the same pod.
+    default-server hash-key addr
+.endif
+    # Only a pod that does not answer is down, which cuts its responses. One that is not ready gets no new requests
+    # (L7OKC, shown as NOLB). If it drains, its agent stops them.
+    option httpchk
+    http-check send meth GET uri /v1/ready hdr Prefer wait=1
+    http-check expect error-status L7OKC rstring ^(ready|draining)
+    default-server check inter 500ms fastinter 50ms fall 3 rise 2 on-marked-down shutdown-sessions
+    default-server weight 100 agent-check agent-port {{ int .root.Values.proxy.agentPort }} agent-inter 1s
+    # DNS also lists pods that start. They are disabled until their agent answers.
+    server-template pod- {{ .slots }} {{ include "edge.zoneHeadless" .root }}.{{ $domain }}:{{ int .root.Values.public.port }} init-addr none disabled
+{{- end -}}
+
 {{- define "edge.haproxyConfig" -}}
 {{- $domain := printf "%s.svc.%s" .Release.Namespace .Values.clusterDomain -}}
-{{- /* In an update, each pod may have an old and a new address. Rounded up, so that scaling seldom restarts the proxies. */ -}}
-{{- $slots := max (include "edge.podsMax" .) .Values.autoscaling.maxReplicas | add 31 -}}
-{{- $slots = mul 64 (div $slots 32) -}}
+{{- $slots := 0 -}}
+{{- range .Zones -}}{{- $slots = add $slots (include "edge.haproxySlots" .) -}}{{- end -}}
+{{- $zones := ternary list .Zones (empty .Values.zones) -}}
 global
     # Two for each connection, and two for each pod's checks. With `maxconn`, HAProxy would not start below a lower limit.
-    fd-hard-limit {{ add .Values.proxy.maxConnections $slots | mul 2 }}
+    fd-hard-limit {{ add .Values.proxy.maxConnections $slots (ternary 0 $slots (empty $zones)) | mul 2 }}
     # After SIGUSR1, accept connections until kube-proxy has changed to the next proxy.
     grace 5s
     hard-stop-after 20s
@@ -72,28 +112,25 @@ frontend controllers
     http-request return content-type text/plain string same if !is_forwarded { req.hdr(Edge-Test-Machine) -m str "${MACHINE}" }
     http-request return content-type text/plain string other if !is_forwarded names_machine
     http-request set-var-fmt(txn.viewer) %[req.fhdr(X-Forwarded-For)]%[req.fhdr(User-Agent)]
+    {{- if $zones }}
+    # A zone's host leads to its pods, and other hosts to the zone of this machine. All pods stand in for a zone that has none.
+    {{- range $name, $zone := .Values.zones }}
+    use_backend zone-{{ $name }} if { req.hdr(Host),field(1,:) -i {{ $zone.host }} } { nbsrv(zone-{{ $name }}) gt 0 }
+    {{- end }}
+    {{- range $name, $zone := .Values.zones }}
+    {{- with get $zone.nodeSelector "topology.kubernetes.io/zone" }}
+    use_backend zone-{{ $name }} if { env(ZONE) -m str {{ . }} } { nbsrv(zone-{{ $name }}) gt 0 }
+    {{- end }}
+    {{- end }}
+    {{- end }}
     use_backend pods if { nbsrv(pods) gt 0 }
     default_backend service
 
-backend pods
-    http-request disable-l7-retry unless METH_GET
-    # A viewer stays at one pod, unless that has twice its share of requests, as with many viewers behind one NAT.
-    balance hash var(txn.viewer)
-    hash-type consistent
-    hash-balance-factor 200
-.if version_atleast(3.0)
-    # All proxies choose the same pod.
-    default-server hash-key addr
-.endif
-    # Only a pod that does not answer is down, which cuts its responses. One that is not ready gets no new requests
-    # (L7OKC, shown as NOLB). If it drains, its agent stops them.
-    option httpchk
-    http-check send meth GET uri /v1/ready hdr Prefer wait=1
-    http-check expect error-status L7OKC rstring ^(ready|draining)
-    default-server check inter 500ms fastinter 50ms fall 3 rise 2 on-marked-down shutdown-sessions
-    default-server weight 100 agent-check agent-port {{ int .Values.proxy.agentPort }} agent-inter 1s
-    # DNS also lists pods that start. They are disabled until their agent answers.
-    server-template pod- {{ $slots }} {{ include "edge.headless" . }}.{{ $domain }}:{{ int .Values.public.port }} init-addr none disabled
+{{ include "edge.haproxyBackend" (dict "root" . "name" "pods" "slots" $slots) }}
+{{- range $zones }}
+
+{{ include "edge.haproxyBackend" (dict "root" . "name" (printf "zone-%s" .Zone) "slots" (include "edge.haproxySlots" .)) }}
+{{- end }}
 
 # If no pod passes its check, the checks or DNS may be wrong. Kubernetes then chooses the pod.
 backend service
@@ -119,14 +156,6 @@ frontend statistics
 {{- range list $v.admin.port $v.public.port $v.nginx.fillPort $v.nginx.statusPort -}}
   {{- if eq (int .) (int $v.proxy.agentPort) -}}
     {{- fail (printf "proxy.agentPort is %d: give it a number that no other port of the pod uses" (int .)) -}}
-  {{- end -}}
-{{- end -}}
-{{- if and $v.public.zoneUrl (not (lookup "apps/v1" "DaemonSet" .Release.Namespace (include "edge.proxyName" .))) -}}
-  {{- $name := include "edge.fullname" . -}}
-  {{- $ingress := and $v.ingress.enabled (lookup "networking.k8s.io/v1" "Ingress" .Release.Namespace $name) -}}
-  {{- $route := and $v.httpRoute.enabled (lookup "gateway.networking.k8s.io/v1" "HTTPRoute" .Release.Namespace $name) -}}
-  {{- if or $ingress $route -}}
-    {{- fail "this upgrade would send viewers to proxies that do not run yet: upgrade with proxy.enabled and without public.zoneUrl first (REFERENCE.md, \"Move to a zone address\")" -}}
   {{- end -}}
 {{- end -}}
 {{- end -}}

@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- if and (include "edge.hasProxy" .) .Values.networkPolicy.enabled }}
 {{- $byUs := dict "root" $ "component" "proxy" "name" (include "edge.proxyName" .) -}}
 apiVersion: networking.k8s.io/v1

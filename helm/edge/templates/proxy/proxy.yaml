@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- if include "edge.hasProxy" . }}
 {{- $proxy := .Values.proxy -}}
 {{- $byUs := dict "root" $ "component" "proxy" "name" (include "edge.proxyName" .) -}}
@@ -86,6 +87,7 @@ spec:
           image: {{ include "edge.imageOf" (dict "root" $ "image" $proxy.image) | quote }}
           imagePullPolicy: {{ $proxy.image.pullPolicy }}
           command: ["haproxy", "-W", "-db", "-f", "/etc/edge/proxy/haproxy.cfg"]
+          terminationMessagePolicy: FallbackToLogsOnError
           env:
             - name: STATS_PORT
               value: {{ quote $statsPort }}
@@ -93,6 +95,13 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: spec.nodeName
+            {{- if $.Values.zones }}
+            # From 1.35 on, Kubernetes gives a pod this label of its machine.
+            - name: ZONE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            {{- end }}
           ports:
             - name: http-stats-{{ $number }}
               containerPort: {{ $statsPort }}

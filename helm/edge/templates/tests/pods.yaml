@@ -1,3 +1,4 @@
+{{- include "edge.derive" . }}
 {{- if .Values.tests.enabled }}
 {{- $name := include "edge.fullname" . -}}
 {{- $byUs := dict "root" $ "component" "test" -}}
@@ -35,6 +36,7 @@ spec:
       image: {{ include "edge.image" $ | quote }}
       imagePullPolicy: {{ $.Values.image.pullPolicy }}
       command: ["python3", "/etc/edge/check/check.py", {{ $check | quote }}]
+      terminationMessagePolicy: FallbackToLogsOnError
       env:
         - name: CHECK_HEADLESS
           value: {{ printf "%s:%d" (include "edge.headless" $) (int $.Values.admin.port) | quote }}
@@ -54,7 +56,7 @@ spec:
         {{- end }}
         {{- if not $.Values.autoscaling.enabled }}
         - name: CHECK_REPLICAS
-          value: {{ int $.Values.replicas | quote }}
+          value: {{ quote $.PodsMax }}
         {{- end }}
         - name: CHECK_PATH
           value: {{ $.Values.tests.path | quote }}
@@ -68,6 +70,8 @@ spec:
         # The pods' public names may need a load balancer or a DNS zone that is not reachable from inside the cluster.
         - name: CHECK_PODS_ARE_PUBLIC
           value: {{ eq $.Values.public.advertise "template" | quote }}
+        - name: CHECK_IS_EXPOSED
+          value: {{ ne (include "edge.isExposed" $) "" | quote }}
         {{- if and (include "edge.namesProxies" $) (not (($.Values.config).routing).trusted_proxies) }}
         - name: CHECK_TRUSTS_NOBODY
           value: "true"

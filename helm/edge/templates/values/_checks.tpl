@@ -1,12 +1,12 @@
 {{/* Checks that the schema cannot express: conflicts between values, and kinds that the cluster must have. Each message
 says what is wrong and what would be right. */}}
 
-{{/* Greatest number of pods. */}}
+{{/* Greatest number of pods of a zone. */}}
 {{- define "edge.podsMax" -}}
 {{- if .Values.autoscaling.enabled -}}{{ int .Values.autoscaling.maxReplicas }}{{- else -}}{{ int .Values.replicas }}{{- end -}}
 {{- end -}}
 
-{{/* Least number of pods. */}}
+{{/* Least number of pods of a zone. */}}
 {{- define "edge.podsMin" -}}
 {{- if .Values.autoscaling.enabled -}}{{ int .Values.autoscaling.minReplicas }}{{- else -}}{{ int .Values.replicas }}{{- end -}}
 {{- end -}}
@@ -28,7 +28,7 @@ says what is wrong and what would be right. */}}
 {{/* The longest time that a live node can stay suspected, seconds. Same formula as in the program (gossip.suspicion_*), with
 the number of digits in place of the logarithm. */}}
 {{- define "edge.suspicionMax" -}}
-{{- $digits := len (include "edge.podsMax" .) -}}
+{{- $digits := len (toString .PodsMax) -}}
 {{- $mult := include "edge.number" (list . "gossip" "suspicion_mult" 3.5) -}}
 {{- $period := include "edge.number" (list . "gossip" "probe_period_quiet_s" 0.5) -}}
 {{- $least := include "edge.number" (list . "gossip" "suspicion_min_s" 1.0) -}}
@@ -131,7 +131,7 @@ the number of digits in place of the logarithm. */}}
     {{- fail (printf "%s needs names that are known in advance, but public.template is %s: use {pod} or {ordinal}" . $v.public.template) -}}
   {{- end -}}
 {{- end -}}
-{{- $longest := printf "%s%s-%d" $v.nodeNamePrefix (include "edge.fullname" .) (int (include "edge.podsMax" .)) -}}
+{{- $longest := printf "%s%s-%d" $v.nodeNamePrefix (include "edge.zoneName" .) (int (include "edge.podsMax" .)) -}}
 {{- if gt (len $longest) 63 -}}
   {{- fail (printf "nodeNamePrefix makes node names such as %s, which have more than 63 characters: shorten it, or set fullnameOverride" $longest) -}}
 {{- end -}}
@@ -161,6 +161,9 @@ the number of digits in place of the logarithm. */}}
 {{- define "edge.checkZoneUrl" -}}
 {{- $v := .Values -}}
 {{- $url := urlParse $v.public.zoneUrl -}}
+{{- if gt (len $v.public.zoneUrl) 63 -}}
+  {{- fail (printf "the zone address %s has more than 63 characters: choose a shorter domain or host" $v.public.zoneUrl) -}}
+{{- end -}}
 {{- if and $v.public.tls.secretName (eq $url.scheme "http") -}}
   {{- fail (printf "public.tls.secretName is set, but public.zoneUrl is %s: use https://" $v.public.zoneUrl) -}}
 {{- end -}}
@@ -173,7 +176,7 @@ the number of digits in place of the logarithm. */}}
 
 {{/* Kubernetes would refuse the StatefulSet, after Helm has changed other objects. */}}
 {{- define "edge.checkPersistence" -}}
-{{- $name := include "edge.fullname" . -}}
+{{- $name := include "edge.zoneName" . -}}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
   {{- $sizes := list -}}
   {{- range .spec.volumeClaimTemplates -}}{{- $sizes = append $sizes (include "edge.bytes" .spec.resources.requests.storage) -}}{{- end -}}
