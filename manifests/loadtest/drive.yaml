@@ -34,6 +34,7 @@ spec:
     rules:
       - action: FailJob
         onExitCodes: {operator: In, values: [2]}
+        onPodConditions: [] # required before Kubernetes 1.29
   activeDeadlineSeconds: 21600
   ttlSecondsAfterFinished: 86400
   template:

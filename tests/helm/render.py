@@ -123,6 +123,12 @@ class Rendered:
         (found,) = self.all(kind, component)
         return found
 
+    def of_zone(self, name):
+        """The objects that belong to one zone alone."""
+        return Rendered(
+            [one for one in self.objects if one["metadata"].get("labels", {}).get("edge/zone") == name]
+        )
+
     @property
     def pod(self):
         """The pod spec of the nodes."""

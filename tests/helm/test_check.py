@@ -78,6 +78,7 @@ async def test_the_tests_pass_on_a_healthy_cluster(nodes):
         ("members", {"CHECK_HEADLESS": "[fe80::1%none]:7701"}, "does not resolve"),
         ("purge", {"CHECK_TOKEN_FILE": "wrong"}, "401"),
         ("route", {"CHECK_PATH": "/live/missing.m4s"}, "answered 404"),
+        ("route", {"CHECK_IS_EXPOSED": "true"}, "which only the cluster can reach: set domain"),
     ],
 )
 async def test_a_failed_test_says_why(nodes, tmp_path, monkeypatch, name, changed, error):

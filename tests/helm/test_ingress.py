@@ -50,7 +50,7 @@ def test_there_are_routes_for_kubectl_scale_but_no_spare_load_balancers():
         (DIRECT, False, False),
         (changed(config={"routing": {"trusted_proxies": []}}), False, False),
         (changed(config={"routing": {"trusted_proxies": ["10.9.0.0/16"]}}), False, False),
-        (changed(service={"type": "NodePort"}), False, True),
+        (changed(service={"type": "NodePort"}, ingress={"enabled": True}), False, True),
         (changed(public={"podService": {"type": "NodePort"}}), False, True),
         (changed(hostNetwork=True), False, True),
         (changed(ingress={"pods": False}, public={"podService": {"type": "LoadBalancer"}}), False, True),
@@ -105,12 +105,24 @@ def test_the_startup_probe_must_outlast_the_delay():
     [
         (POD_NAMES, "https://live.example.com"),
         (GATEWAY, "https://live.example.com"),
-        (DIRECT, ""),
+        (DIRECT, "https://live.example.com"),
         (documented_values("production.yaml", "gateway.yaml"), "https://live.example.com"),
-        (documented_values("production.yaml", "pune.yaml"), "https://pune.edge.example.com"),
+        (
+            merged(documented_values("production.yaml", "balancers.yaml"), {"zones": {"pune": {}}}),
+            "https://live.example.com,https://pune.live.example.com",
+        ),
         (changed(public={"template": "https://{pod}.example.com:30443/"}), "https://live.example.com:30443"),
         ({"ingress": {"enabled": True}}, "http://edge.example.com"),
-        (changed(ingress={"hosts": [{"host": "*.a"}, {"host": "b", "paths": [{"path": "/img"}]}]}), ""),
+        (
+            changed(
+                domain="",
+                ingress={
+                    "enabled": True,
+                    "hosts": [{"host": "*.a"}, {"host": "b", "paths": [{"path": "/img"}]}],
+                },
+            ),
+            "",
+        ),
     ],
 )
 def test_helm_test_begins_where_players_do(values, urls):
@@ -144,7 +156,11 @@ def test_the_values_for_google_find_the_viewer_and_no_forged_address():
 
 @pytest.mark.parametrize(
     ("values", "name", "is_warned"),
-    [(RECOMMENDED, "gce", True), (GOOGLE, "gce", False), (RECOMMENDED, "nginx", False)],
+    [
+        (merged(RECOMMENDED, {"proxy": {"enabled": True}}), "gce", True),
+        (GOOGLE, "gce", False),
+        (RECOMMENDED, "nginx", False),
+    ],
 )
 def test_notes_name_what_googles_ingress_needs(values, name, is_warned):
     notes = render(merged(values, {"ingress": {"annotations": {"kubernetes.io/ingress.class": name}}})).notes

@@ -2,15 +2,15 @@
 
 import re
 import runpy
+import subprocess
 
 import pytest
 
-from edge.cli.demo import demo_viewers
-from helm.render import MANIFESTS, NEWEST, OLDEST, ROOT, Rendered, merged, parse, render, values_of
+from helm.render import MANIFESTS, NEWEST, OLDEST, ROOT, Rendered, parse, render
 from helm.validate import errors, restricted_violations, schema_errors
 from loadtest.load.drive.play_command import play_command
 from trial.cluster import ZONE_LABEL, check_pod, missing_zones
-from trial.forwards import POD_PORTS
+from trial.forwards import POD_TARGETS, PORTS
 from trial.image import Image
 
 README = (MANIFESTS / "README.md").read_text("utf-8")
@@ -62,51 +62,56 @@ def test_the_readme_creates_the_secrets_that_the_pods_mount():
 
 def test_the_readme_names_existing_files():
     named = set(re.findall(r"(?:manifests|helm/edge)/[\w./-]+\.yaml|manifests/\w+(?=[ \n;:])", README))
-    assert len(named) > 8
+    assert {"manifests/loadtest", "manifests/monitoring/stack-values.yaml"} < named
     assert [path for path in named if not (ROOT / path).exists()] == []
     links = [link for link in re.findall(r"\]\(([^)#]+)\)", README) if "://" not in link]
     assert [link for link in links if not (MANIFESTS / link).exists()] == []
 
 
-def test_drive_machines_have_consistent_settings():
+def drive_options(folder, **changed):
+    """The settings of the Job, and the options that `edge loadtest` gets from its command."""
     lines = (MANIFESTS / "loadtest/drive.env").read_text("utf-8").splitlines()
-    env = dict(line.split("=", 1) for line in lines if not line.startswith("#"))
+    env = dict(line.split("=", 1) for line in lines if not line.startswith("#")) | changed
+    (spec,) = DRIVE.pods().values()
+    (container,) = spec["containers"]
+    arguments = [re.sub(r"\$\((\w+)\)", lambda match: env[match[1]], one) for one in container["args"]]
+    (mock := folder / "edge").write_text('#!/bin/sh\nprintf "%s\\n" "$@"')
+    mock.chmod(0o755)
+    command = [*container["command"], *arguments]
+    name, *words = subprocess.check_output(command, env=env | {"PATH": str(folder)}, text=True).splitlines()
+    return env, play_command.make_context(name, words).params
+
+
+def test_the_job_takes_cities_a_duration_and_an_authority(tmp_path):
+    settings = {"CITIES": "mumbai=80% pune=20%", "DURATION": "20m", "CA_FILE": "/files/our ca.pem"}
+    _, given = drive_options(tmp_path, OPTIONS="--tokens=/* --keep-query", **settings)
+    assert (given["cities"], given["duration_s"], given["speed"]) == (
+        {"mumbai": 0.8, "pune": 0.2},
+        1200,
+        None,
+    )
+    assert (given["ca_file"], given["tokens"], given["keep_query"]) == ("/files/our ca.pem", "/*", True)
+
+
+def test_drive_machines_have_consistent_settings(tmp_path):
+    env, given = drive_options(tmp_path)
     job, service = DRIVE.one("Job"), DRIVE.one("Service")
     assert job["spec"]["completionMode"] == "Indexed"
     assert job["spec"]["completions"] == job["spec"]["parallelism"] == int(env["MACHINES"])
     (spec,) = DRIVE.pods().values()
-    assert spec["containers"][0]["command"] == ["edge", "loadtest"]
-    arguments = [
-        re.sub(r"\$\((\w+)\)", lambda match: env[match[1]], one) for one in spec["containers"][0]["args"]
-    ]
-    given = play_command.make_context("loadtest", arguments).params
-    assert given["urls"] == ("http://edge/v1/route?path=/live/main.m3u8",)
+    assert (given["urls"], given["speed"]) == (("http://edge/v1/route/live/main.m3u8",), 6)
     assert (given["curve"], given["viewers"], given["of"]) == ("toss-to-toss", 2000, 4)
     host = f"{job['metadata']['name']}-0.{service['metadata']['name']}"
     assert given["meet"] == f"{host}:{service['spec']['ports'][0]['port']}"
     assert spec["subdomain"] == service["metadata"]["name"]
 
 
-def test_quick_start_forwards_the_ports_that_pods_advertise():
+def test_quick_start_forwards_the_port_of_all_zones_to_a_proxy():
     made = render(MANIFESTS / "kind-values.yaml")
-    assert made.pod_env["EDGE_PUBLIC_ADVERTISE"] == f"http://127.0.0.1:{POD_PORTS[1]}"
-    assert {one["spec"].get("type", "ClusterIP") for one in made.all("Service")} == {"ClusterIP"}
-
-
-def test_viewers_of_the_quick_start_reach_forwarded_ports_by_the_services_of_the_pods():
-    def options(**public):
-        made = render(merged(values_of(MANIFESTS / "kind-values.yaml"), {"public": public}))
-        (container,) = made.one("Deployment", "viewers")["spec"]["template"]["spec"]["containers"]
-        return made, demo_viewers.make_context("demo-viewers", container["args"][1:]).params
-
-    made, given = options()
-    services = [
-        (one["metadata"]["name"], one["spec"]["ports"][0]["port"]) for one in made.all("Service", "pod")
-    ]
-    assert [port for _, port in services] == list(POD_PORTS[:3])
-    assert given["connect_to"] == tuple(f"127.0.0.1:{port}={name}:{port}" for name, port in services)
-    assert given["viewers"] < 2 * made.config().node.capacity, "two pods can carry them"
-    assert options(template="https://{pod}.example.com")[1]["connect_to"] == ()
+    assert made.of_zone("pune").config().public.zone_advertise == f"http://pune.localhost:{PORTS['stream']}"
+    assert {one["spec"]["type"] for one in made.all("Service")} == {"ClusterIP"}
+    component, port = POD_TARGETS["stream"]
+    assert f":{port} " in made.one("ConfigMap", component)["data"]["haproxy.cfg"]
 
 
 def test_quick_start_checks_the_image_with_a_restricted_pod():

@@ -1,15 +1,13 @@
 """The zone address and the proxies. tests/kube/test_lost_machines.py tries them behind Traefik."""
 
 import asyncio
-import socket
-import struct
 from contextlib import ExitStack, closing, suppress
 
 import pytest
 
 from edge.demo.reserved_ports import reserve_ports
 from edge.public.viewers.echo import ECHO_PATH
-from helm.proxy import start_proxy
+from helm.proxy import MockClusterDns, start_proxy
 from helm.render import OLDEST, Where, documented_values, example, merged, pod_spec, render
 from helm.validate import restricted_violations
 from http_client import fetch
@@ -17,6 +15,7 @@ from needs import needs
 from wait import PATIENCE_S, until
 
 RECOMMENDED = documented_values("production.yaml")
+OWN_HOST = {"domain": "", "ingress": {"enabled": True, "hosts": [{"host": "*.live.example.com"}]}}
 
 
 def changed(**values):
@@ -37,12 +36,12 @@ def test_the_recommended_way_has_nothing_for_single_pods_and_no_more_rights():
     ("values", "backend", "daemon_sets"),
     [
         ({}, "edge-proxy", 1),
-        ({"public": {"zoneUrl": ""}}, "edge", 1),
+        ({"public": {"advertise": "template"}, "proxy": {"enabled": True}}, "edge", 1),
         ({"proxy": {"enabled": False}}, "edge", 0),
     ],
 )
 def test_routes_lead_to_the_proxies_once_there_is_a_zone_address(values, backend, daemon_sets):
-    made = render(changed(httpRoute=documented_values("gateway.yaml")["httpRoute"], **values))
+    made = render(changed(ingress={"enabled": True}, **documented_values("gateway.yaml"), **values))
     assert (
         made.one("Ingress")["spec"]["rules"][0]["http"]["paths"][0]["backend"]["service"]["name"] == backend
     )
@@ -74,12 +73,6 @@ def test_helm_test_reaches_proxies_that_admit_only_the_controller():
     assert source["podSelector"] == made.one("NetworkPolicy", "test")["spec"]["podSelector"]
 
 
-def test_a_zone_has_one_load_balancer_and_no_proxy():
-    made = render(documented_values("production.yaml", "pune.yaml"))
-    assert sorted(one["spec"]["type"] for one in made.all("Service")) == ["ClusterIP", "LoadBalancer"]
-    assert not made.all("DaemonSet")
-
-
 def test_proxies_and_peers_reach_pods_that_admit_only_the_controller():
     admitted = {
         (
@@ -107,9 +100,12 @@ def test_pods_get_no_probe_that_they_cannot_pass():
 @pytest.mark.parametrize(
     ("values", "message"),
     [
-        ({"public": {"tls": {"secretName": "web"}}}, "TLS ends at the controller"),
-        ({"public": {"zoneUrl": "https://tv.example.com"}}, "add tv.example.com to ingress.hosts"),
-        ({"public": {"zoneUrl": "live.example.com"}}, "at '/public/zoneUrl'"),
+        (
+            {"public": {"tls": {"secretName": "web"}}, "proxy": {"enabled": True}},
+            "TLS ends at the controller",
+        ),
+        (OWN_HOST | {"public": {"zoneUrl": "https://tv.example.com"}}, "add tv.example.com to ingress.hosts"),
+        ({"public": {"zoneUrl": "live.example.com"}}, 'public.zoneUrl is "live.example.com": write a URL'),
         ({"proxy": {"agentPort": 7781}}, "proxy.agentPort is 7781"),
         ({"services": [{"name": "a", "tls_cert_file": "/a"}]}, "TLS does not end in the pods"),
         ({"servicesByName": {"a": {"allow": ["10.0.0.0/8", "IN"]}}}, "the service a names countries"),
@@ -141,24 +137,8 @@ def test_extra_volume_mounts_may_use_the_folder_of_mounts():
 
 
 def test_a_wildcard_host_covers_the_zone_address():
-    assert render(changed(ingress={"hosts": [{"host": "*.example.com"}]})).all("DaemonSet")
-
-
-class MockClusterDns(asyncio.DatagramProtocol):
-    """Answers with the IPv4 addresses of a name's first label, or that the name does not exist."""
-
-    def __init__(self, addresses):
-        self.addresses, self.questions = addresses, 0
-
-    def connection_made(self, transport):
-        self._transport = transport
-
-    def datagram_received(self, data, sender):
-        self.questions += 1
-        found = self.addresses.get(data[13 : 13 + data[12]].decode(), [])
-        header = data[:2] + struct.pack("!5H", 0x8180 if found else 0x8183, 1, len(found), 0, 0)
-        records = [struct.pack("!3HIH", 0xC00C, 1, 1, 5, 4) + socket.inet_aton(one) for one in found]
-        self._transport.sendto(b"".join([header, data[12 : data.index(0, 12) + 5], *records]), sender)
+    made = render(changed(public={"zoneUrl": "https://a.live.example.com"}, **OWN_HOST))
+    assert [rule["host"] for rule in made.one("Ingress")["spec"]["rules"]] == ["*.live.example.com"]
 
 
 async def check_that_the_proxy_ends_a_connection(port, *, busy):

@@ -15,6 +15,7 @@ from helm.render import (
     OLDEST,
     TOGETHER,
     VERSION,
+    WITH_CITIES,
     Where,
     documented_files,
     documented_values,
@@ -46,9 +47,10 @@ def test_example_values_pass_the_linter_and_render_valid_objects(path, kube):
 
 @pytest.mark.parametrize("name", documented_files())
 def test_the_documented_examples_are_valid(name):
-    made = render(documented_values("production.yaml", name))
+    has_cities = name in (*WITH_CITIES, "cities.yaml")
+    made = render(documented_values("production.yaml", *["cities.yaml"] * has_cities, name))
     assert errors(made) == []
-    assert made.config().node.capacity is None
+    assert (made.of_zone("pune") if has_cities else made).config().node.capacity is None
 
 
 @pytest.mark.parametrize("order", [1, -1])

@@ -23,32 +23,47 @@ SCHEMA = json.loads((CHART / "values.schema.json").read_text("utf-8"))
         ("replicas=many", "at '/replicas': got string, want integer"),
         ("replicas=0", "at '/replicas': minimum: got 0, want 1"),
         ("image.pullPolicy=Sometimes", "value must be one of 'Always', 'IfNotPresent', 'Never'"),
-        ("image.digest=abc", "at '/image/digest': 'abc' does not match pattern"),
+        ("image.digest=abc", 'image.digest is "abc": write sha256: and 64 hexadecimal digits'),
         ("nginx.image.tag=", "at '/nginx/image/tag': minLength: got 0, want 1"),
-        ("public.advertise=podip", "value must be one of 'podIP', 'template', 'hostPort'"),
-        ("public.advertise=template,public.template=https://a.example", "at '/public/template'"),
-        ("public.tls.certKey=../a", "at '/public/tls/certKey': '../a' does not match pattern"),
+        ("public.advertise=podip", "value must be one of '', 'podIP', 'template', 'hostPort'"),
+        (
+            "public.advertise=template,public.template=https://a.example",
+            "has {pod} or {ordinal} in its host or port",
+        ),
+        ("public.tls.certKey=../a", 'public.tls.certKey is "../a": write the name of a key'),
         ("gossip.port=80", "at '/gossip/port': minimum: got 80, want 1,024"),
-        ("origin.url=origin:80", "at '/origin/url': 'origin:80' does not match pattern"),
-        ("origin.servers[0].url=http://a.example;weight=2", "at '/origin/servers/0/url'"),
+        ("origin.url=origin:80", 'origin.url is "origin:80": write a URL without a path, such as https://'),
+        ("origin.servers[0].url=http://a.example;weight=2", "origin.servers[0].url is "),
         ("config.gossip.fan_out=3", "at '/config/gossip': additional properties 'fan_out' not allowed"),
         ("config.gossip.fanout=99", "at '/config/gossip/fanout': maximum: got 99, want 16"),
-        ("config.cache.memory_bytes=much", "at '/config/cache/memory_bytes': 'much' does not match pattern"),
+        ("config.cache.memory_bytes=much", 'config.cache.memory_bytes is "much": write a number'),
+        (
+            "config.routing.trusted_proxies={10.0.0/8}",
+            'trusted_proxies[0] is "10.0.0/8": write an address',
+        ),
+        ("config.routing.trusted_proxies={::1,10.0.0.1/8}", "write 10.0.0.0/8, or a longer prefix"),
+        (
+            "servicesByName.a.allow={India}",
+            'servicesByName.a.allow[0] is "India": write a country such as IN',
+        ),
         ("config.log.level=loud", "at '/config/log/level': value must be one of"),
         ("config.gossip.seeds={a:1}", "at '/config/gossip': additional properties 'seeds' not allowed"),
         ("services[0].hosts={a.example}", "at '/services/0': missing property 'name'"),
         (
             "services[0].name=a,services[0].hosts={http://a}",
-            "at '/services/0/hosts/0': 'http://a' does not match",
+            'services[0].hosts[0] is "http://a": write a host name in lower case, such as *.example.com',
         ),
         (
             "services[0].name=a,services[0].origins={a:80}",
-            "at '/services/0/origins/0': 'a:80' does not match",
+            'services[0].origins[0] is "a:80": write a URL',
         ),
         ("services[0].name=a,services[0].ttl=3", "at '/services/0': additional properties 'ttl' not allowed"),
         ("commonLabels.a=true", "at '/commonLabels/a': got boolean, want string"),
         ("service.type=Cluster", "value must be one of 'ClusterIP', 'NodePort', 'LoadBalancer'"),
-        ("cache.volume.size=10 GB", "at '/cache/volume/size': '10 GB' does not match pattern"),
+        (
+            "cache.volume.size=10 GB",
+            'cache.volume.size is "10 GB": write a size as in Kubernetes, such as 50Gi',
+        ),
         ("podDisruptionBudget.maxUnavailable=0", "maxUnavailable': minimum: got 0, want 1"),
         ("podSecurityContext.runAsUser=edge", "runAsUser': got string, want null or integer"),
         ("podSecurityContext.runAsRoot=false", "additional properties 'runAsRoot' not allowed"),
@@ -57,7 +72,7 @@ SCHEMA = json.loads((CHART / "values.schema.json").read_text("utf-8"))
         ("autoscaling.enabled=true,autoscaling.type=custom", "custom/metrics': minItems: got 0, want 1"),
         ("autoscaling.enabled=true,autoscaling.custom.metrics[0].type=Pods", "maxItems: got 1, want 0"),
         ("autoscaling.enabled=true,autoscaling.keda.triggers[0].type=cpu", "maxItems: got 1, want 0"),
-        # The following are checked by templates/_checks.tpl.
+        # The following are checked by templates/values/_checks.tpl.
         ("admin.port=7700", "gossip.port, admin.port and public.port are [7700 7700 7780], but must differ"),
         ("nginx.fillPort=7701", "nginx.fillPort and nginx.statusPort are 7701 and 7782: give each"),
         (
@@ -139,7 +154,7 @@ def test_settings_may_have_units():
         ("monitoring.serviceMonitor.enabled=true", "ServiceMonitor"),
         ("monitoring.podMonitor.enabled=true", "PodMonitor"),
         ("monitoring.prometheusRule.enabled=true", "PrometheusRule"),
-        ("httpRoute.enabled=true,httpRoute.parentRefs[0].name=a", "HTTPRoute"),
+        ("domain=a.test,httpRoute.enabled=true,httpRoute.parentRefs[0].name=a", "HTTPRoute"),
         (example("keda"), "ScaledObject"),
     ],
 )
@@ -160,6 +175,10 @@ def test_the_schema_allows_no_unknown_values():
 
     assert list(open_objects(SCHEMA)) == ["/properties/global"]
     assert render("global.storageClass=fast")  # a value for other charts
+
+
+def test_the_schema_has_no_pattern_that_helm_would_show_bare():
+    assert '"pattern"' not in json.dumps(SCHEMA)
 
 
 def test_the_chart_sets_all_settings_that_config_does_not_accept():

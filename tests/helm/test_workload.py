@@ -47,7 +47,7 @@ def test_shutdown_is_by_sigterm_and_has_enough_time():
     assert not any("lifecycle" in one for one in made.pod["containers"])
     assert made.pod["terminationGracePeriodSeconds"] == 30
     assert render("terminationGracePeriodSeconds=16")  # test_values.py: 15 is refused
-    # edge.checkGracePeriod in templates/_checks.tpl assumes this.
+    # edge.checkGracePeriod in templates/values/_checks.tpl assumes this.
     assert app.LINGER_S <= 1
     assert app.CLOSE_S <= 2
 
@@ -110,7 +110,7 @@ def test_settings_reach_the_program_unchanged():
 def test_only_changed_settings_restart_the_pods():
     default, service, capacity, nginx = (
         render(values).one("StatefulSet")["spec"]["template"]["metadata"]
-        for values in ("", "service.type=NodePort", "config.node.capacity=7", "nginx.enabled=false")
+        for values in ("", "service.port=8080", "config.node.capacity=7", "nginx.enabled=false")
     )
     assert default == service
     assert default not in (capacity, nginx)

@@ -55,8 +55,12 @@ def names(made):
 
 
 def selectors(made):
-    """Each selector matches the pods of one component, and these have the ports that a Service uses."""
-    pods = {component_of(one): one for one in made.objects if one["kind"] in POD_KINDS}
+    """Each selector matches the pods of one component, in its zone if it has one, and these have its ports."""
+    pods = {
+        (component_of(one), one["metadata"]["labels"].get("edge/zone")): one
+        for one in made.objects
+        if one["kind"] in POD_KINDS
+    }
     labels = {
         name: (one if one["kind"] == "Pod" else one["spec"]["template"])["metadata"]["labels"]
         for name, one in pods.items()
@@ -66,13 +70,19 @@ def selectors(made):
         wanted = dict(selector.get("matchLabels", selector))
         wanted.pop("statefulset.kubernetes.io/pod-name", None)
         found = [name for name in pods if wanted.items() <= labels[name].items()]
-        if len(found) != 1 or (one["kind"] in POD_KINDS and found != [component_of(one)]):
+        own = component_of(one), one["metadata"]["labels"].get("edge/zone")
+        is_too_wide = len({component for component, _ in found}) > 1 or (own[1] and len(found) > 1)
+        if not found or is_too_wide or (one["kind"] in POD_KINDS and found != [own]):
             yield f"{one['kind']} {one['metadata']['name']} selects {found}"
         elif one["kind"] == "Service":
             serving = pod_spec(pods[found[0]])["containers"]
             open_ports = {port["name"] for each in serving for port in each.get("ports", [])}
             if component_of(one) == "dns":  # not listed in the container, see `ports`
-                open_ports = {int(made.env["EDGE_DNS_BIND"].rpartition(":")[2])}
+                open_ports = {
+                    int(env["value"].rpartition(":")[2])
+                    for env in serving[0]["env"]
+                    if env["name"] == "EDGE_DNS_BIND"
+                }
             if unknown := {port["targetPort"] for port in one["spec"]["ports"]} - open_ports:
                 yield f"Service {one['metadata']['name']}: no container has the ports {unknown}"
 
@@ -99,7 +109,10 @@ def containers(made):
     """Mounts, probes and variables refer to things that exist."""
     for name, spec in made.pods().items():
         claims = [
-            claim for one in made.all("StatefulSet") for claim in one["spec"].get("volumeClaimTemplates", [])
+            claim
+            for one in made.all("StatefulSet")
+            if name == f"StatefulSet/{one['metadata']['name']}"
+            for claim in one["spec"].get("volumeClaimTemplates", [])
         ]
         volumes = [one["name"] for one in spec.get("volumes", []) + [claim["metadata"] for claim in claims]]
         if len({*volumes}) < len(volumes):

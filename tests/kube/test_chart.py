@@ -1,13 +1,10 @@
 """The API server accepts the objects of all example values."""
 
-import base64
 import json
-import secrets
 
 import pytest
 
 from certificates import Authority
-from edge.wire.keys import KEY_BYTES
 from helm.render import CHART, CI, component_of, documented_values, merged, parse
 from kube.commands import apply, get, helm, kubectl, until
 from kube.releases import Release, run_helm_test
@@ -36,16 +33,11 @@ def test_the_server_accepts_the_example_values(path, namespace):
 
 def test_the_example_with_tls_in_the_pods_works(namespace, tmp_path):
     """Without load balancers, which test clusters may lack, and with fewer and smaller pods."""
-    for name, value in (
-        ("edge-ring", f"keys={base64.b64encode(secrets.token_bytes(KEY_BYTES)).decode()}"),
-        ("edge-token", f"token={secrets.token_hex(24)}"),
-    ):
-        kubectl("create", "secret", "generic", name, "-n", namespace, f"--from-literal={value}")
     certificate, key = Authority(tmp_path).sign("web", "*.edge.example.com", "live.example.com")
     kubectl("create", "secret", "tls", "edge-tls", "-n", namespace, f"--cert={certificate}", f"--key={key}")
     changes = {
         "image": {"registry": "localhost"},
-        "service": {"type": "ClusterIP"},
+        "service": {"type": "NodePort"},
         "public": {"podService": {"type": "ClusterIP"}},
         "autoscaling": {"minReplicas": 2, "maxReplicas": 2},
         "resources": {"requests": {"cpu": "50m", "memory": "128Mi"}},

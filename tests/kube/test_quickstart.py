@@ -1,4 +1,4 @@
-"""`make try-kubernetes` and `make try-match`, with mocks of kind and minikube that hand out the cluster of the tests."""
+"""`make try-kubernetes` and `make try-match`, with mocks of kind and minikube that hand out the tests' cluster."""
 
 import json
 import re

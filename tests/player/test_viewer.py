@@ -9,7 +9,7 @@ import pytest
 from aiohttp import web
 
 from certificates import Authority
-from edge.model import ConfigError
+from edge.model import Address, ConfigError
 from edge.player.access import Access
 from loadtest.load.drive.run import Setting
 from loadtest.load.drive.trial import Trial, try_streams, wait_for_recovery
@@ -233,3 +233,26 @@ async def test_a_private_authority_is_trusted_only_on_request(origin, tmp_path):
         assert "live HLS" in (await try_out(url, ca_file=str(authority.ca_file)))[0]
     finally:
         await runner.cleanup()
+
+
+async def test_requests_that_go_to_another_address_keep_their_names(origin, tmp_path):
+    authority, context, hosts = Authority(tmp_path), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), set()
+    context.load_cert_chain(*authority.sign("edge", "tv.test", "pune.tv.test"))
+
+    async def answer(request):
+        hosts.add(request.host)
+        if request.host == "tv.test":
+            raise web.HTTPFound(f"https://pune.tv.test{request.path}")
+        return await origin.otherwise(request)
+
+    runner = web.ServerRunner(web.Server(answer), shutdown_timeout=0.1)
+    await runner.setup()
+    await web.TCPSite(runner, "127.0.0.1", 0, ssl_context=context).start()
+    access = {"ca_file": str(authority.ca_file), "connect_to": Address(*runner.addresses[0])}
+    try:
+        assert "live HLS" in (await try_out("https://tv.test/main.m3u8", **access))[0]
+        with pytest.raises(ConfigError, match="certificate"):
+            await try_out("https://other.test/main.m3u8", **access)
+    finally:
+        await runner.cleanup()
+    assert hosts == {"tv.test", "pune.tv.test"}

@@ -32,6 +32,11 @@ CHANGES = {
     "printed edge cdns --output json.cdns[].slow": "`slow`",
     "answer GET /v1/prewarm.retained": "`retained`",
     "printed edge popular --output json.retained": "`retained`",
+    "value.public.advertise": "`public.advertise` has no default",
+    "value.ingress.enabled": "`ingress.enabled`",
+    "value.ingress.hosts": "`ingress.hosts`",
+    "value.proxy.enabled": "`proxy.enabled`",
+    "option edge demo-viewers --connect-to": "`edge demo-viewers --connect-to`",
 }
 
 for _field in ("wide_prefetch", "ttl_factor", "popular_factor", "retain_popular"):

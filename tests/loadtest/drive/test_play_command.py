@@ -33,6 +33,7 @@ WITHOUT_EXTRA = "import runpy, sys; sys.modules.update(hdrh=None, numpy=None, ma
         (f"{URL} --header secret", "--header: has no valid name and value"),
         (f"{URL} --cookie a=1;path=/", "without attributes"),
         (f"{URL} --ca-file tokens", "name a PEM file"),
+        (f"{URL} --connect-to proxy", "--connect-to"),
         (f"{URL} --key-file missing", "--key-file"),
         (f"{URL} --admin http://127.0.0.1:9", "does not answer with the metrics"),
         (f"{URL} --curve world-cup-final", "scale it with --viewers"),
