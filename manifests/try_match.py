@@ -9,6 +9,7 @@ import argparse
 import json
 import os
 import re
+import shutil
 import subprocess
 import sys
 import time
@@ -22,7 +23,8 @@ from trial.program import create_parser, run_program
 
 JOB = "batch.kubernetes.io/job-name=drive"
 CITIES = "mumbai=80% pune=10% delhi=10%"
-CUT_S, CUT_AT = 40, 0.4  # its length, and the share of the match after which it begins
+FILES = ("match.toml", "match.csv")  # of the scenario, in trial/
+CUT_S, CUT_AT = 40, 0.3  # its length, and the share of the match after which it begins
 PROGRESS = re.compile(r"(\d+) s of (\d+): ")  # a line of the load test
 
 
@@ -30,6 +32,7 @@ def start_job(cluster: Cluster, image: Image, options: argparse.Namespace) -> No
     """Start the viewers in one pod, and wait until it runs or has ended."""
     domain = json.loads(query(*cluster.helm, "get", "values", RELEASE, "--output=json"))["domain"]
     settings = {
+        "SCENARIO": f"/files/{FILES[0]}",
         "VIEWERS": options.viewers,
         "DURATION": f"{options.minutes}m",
         "ENTRY": f"http://{domain}",
@@ -56,9 +59,12 @@ def start_job(cluster: Cluster, image: Image, options: argparse.Namespace) -> No
                 "literals": [f"{name}={value}" for name, value in settings.items()],
             }
         ],
+        "secretGenerator": [{"name": "drive-files", "files": FILES}],
         "generatorOptions": {"disableNameSuffixHash": True},
     }
     folder.mkdir(exist_ok=True)
+    for name in FILES:
+        shutil.copy(ROOT / "manifests/trial" / name, folder)
     (folder / "kustomization.yaml").write_text(json.dumps(overlay))
     query(*cluster.kubectl, "apply", "--kustomize", folder)
     retry(lambda: phase_beyond(cluster, "Pending"), POD_S)
@@ -134,7 +140,7 @@ def play(options: argparse.Namespace) -> None:
 if __name__ == "__main__":
     parser = create_parser("try-match", __doc__, "loadtest-image")
     parser.add_argument("--viewers", type=int, default=100, help="at the peak; default: 100")
-    parser.add_argument("--minutes", type=int, default=6, help="default: 6")
+    parser.add_argument("--minutes", type=int, default=5, help="default: 5")
     parser.add_argument("--cut", choices=ZONES, help=f"cut this zone off for {CUT_S} s")
     arguments = parser.parse_args()
     sys.exit(run_program("try-match", lambda: play(arguments), "the viewers have left"))

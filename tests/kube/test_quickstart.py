@@ -132,10 +132,20 @@ def test_a_match_moves_viewers_and_lowers_bitrates_and_ends_with_both_reports(ma
         overview = Overview(release, url)
         viewers, bitrates = (overview.since(title, began) for title in ("Viewers by zone", "Bitrate by zone"))
     for zone in ZONES:
-        note(f"{zone}: {[round(one) for one in viewers[zone].values()]}")
-        note(f"{zone}: {[round(one / 1000) for one in bitrates[zone].values()]}")
-    note(str(release.events()))
+        note(f"{zone}: viewers {[round(one) for one in viewers[zone].values()]}")
+        note(f"{zone}: kb/s {[round(one / 1000) for one in bitrates[zone].values()]}")
     assert status == 0
+    assert re.search(
+        r"^Passed.*==> the report of edge.*^Peak viewers +(9[5-9]|10[0-5]) ", output, re.DOTALL | re.MULTILINE
+    )
+    assert "could not reach edge-pune-0" in output
+    peak = max(viewers["mumbai"], key=lambda at: sum(viewers[zone].get(at, 0) for zone in ZONES))
+    assert viewers["pune"][peak] + viewers["delhi"][peak] > 40, "twice the viewers of these cities"
+    before, after = (
+        max(kbps for at, kbps in bitrates["mumbai"].items() if (at < peak) is is_before)
+        for is_before in (True, False)
+    )
+    assert bitrates["mumbai"][peak] < 0.6 * min(before, after)
 
 
 def test_it_follows_the_pods_and_goes_on_after_a_stop(machine, new_namespace):

@@ -113,7 +113,8 @@ async def _run(setting: Setting, machine: Machine | None, console: Console) -> d
     """The report of this machine, or on machine 0 that of all."""
     if not machine:
         return await drive_with_progress(console, setting)
-    console.print(f"machine {machine.index} of {machine.of} waits for the others")
+    if machine.of > 1:
+        console.print(f"machine {machine.index} of {machine.of} waits for the others")
     if machine.index:
         async with Participant(machine) as participant:
             report = await drive_with_progress(console, setting, coordinated=participant)

@@ -78,7 +78,7 @@
   {{- if not (has . $listed) -}}{{- $hosts = append $hosts (dict "host" .) -}}{{- end -}}
 {{- end -}}
 {{- $_ := set $v.ingress "hosts" ($hosts | default (list (dict "host" "edge.example.com"))) -}}
-{{- if .Domain -}}{{- $_ = set $v.httpRoute "hostnames" (concat $names $v.httpRoute.hostnames | uniq) -}}{{- end -}}
+{{- if .Domain -}}{{- $_ = set $v.httpRoute "hostnames" (concat $names ($v.httpRoute.hostnames | default list) | uniq) -}}{{- end -}}
 {{- end -}}
 
 {{/* The zone address, so that no viewer is sent to the address of a pod; and the proxies, which need it. */}}
