@@ -47,7 +47,8 @@ for _port in ("public", "admin"):
     CHART_SETTINGS[_port] |= {f"tls_{name}" for name in ("cert_file", "key_file", "ca_file", "peer_name")}
 QUANTITY = "^[0-9.][0-9A-Za-z.,_/% ]*$"  # the program checks the unit
 _BYTE = "(25[0-5]|2[0-4][0-9]|1[0-9]{2}|[1-9]?[0-9])"
-_IPV4 = rf"{_BYTE}(\.{_BYTE}){{3}}(/(3[0-2]|[12]?[0-9]))?"
+_DOTTED = rf"{_BYTE}(\.{_BYTE}){{3}}"
+_IPV4 = f"{_DOTTED}(/(3[0-2]|[12]?[0-9]|{_DOTTED}))?"
 _IPV6 = "([0-9A-Fa-f]{0,4}:){2,8}[0-9A-Fa-f.]*(/(12[0-8]|1[01][0-9]|[1-9]?[0-9]))?"
 NETWORK, A_NETWORK = f"({_IPV4}|{_IPV6})", "a network such as 203.0.113.0/24"
 HEAD = (
@@ -252,8 +253,7 @@ def text_schema(pattern: str, right: str, example: str = "") -> dict[str, str]:
 def formats(node: dict[str, Any], root: dict[str, Any]) -> dict[str, Any]:
     """The patterns in a part of the schema `root`, as a tree like the values."""
     if "$ref" in node:
-        _, group, name = node["$ref"].split("/")
-        node = root[group][name]
+        node = root["definitions"][node["$ref"].rpartition("/")[2]]
     each = node.get("items") or node.get("additionalProperties")
     fields = {name: formats(field, root) for name, field in node.get("properties", {}).items()}
     found = {
@@ -274,8 +274,8 @@ def strict_object(properties: dict[str, Any]) -> dict[str, Any]:
 def generated() -> dict[Path, str]:
     """Path and expected text of each generated file."""
     values = schema()
+    values["definitions"]["config"] = config_schema()
     values["properties"] |= {
-        "config": config_schema(),
         "services": list_schema(service_fields(), SERVICES_MAX),
         "servicesByName": map_schema(service_fields(), SERVICES_MAX),
         "cdns": list_schema(cdn_fields(), CDNS_MAX),

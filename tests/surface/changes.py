@@ -39,6 +39,15 @@ CHANGES = {
     "option edge demo-viewers --connect-to": "`edge demo-viewers --connect-to`",
 }
 
+for _list in (
+    "config.routing.trusted_proxies",
+    "services[].allow",
+    "services[].deny",
+    "servicesByName.*.allow",
+    "servicesByName.*.deny",
+):
+    CHANGES[f"value.{_list}[]"] = "Helm refuses a wrong network"
+
 for _field in ("wide_prefetch", "ttl_factor", "popular_factor", "retain_popular"):
     for _source in ("answer GET /v1/monsoon", "printed edge monsoon status --output json"):
         CHANGES[f"{_source}.measures.{_field}"] = f"`{_field}`"

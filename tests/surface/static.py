@@ -81,7 +81,10 @@ def _parameter(one):
 def _chart():
     """What the schema of the values allows, and their defaults."""
     chart = Path("helm/edge")
-    found = of_schema("value", json.loads((chart / "values.schema.json").read_text("utf-8")))
+    schema = (chart / "values.schema.json").read_text("utf-8")
+    found = of_schema(
+        "value", json.loads(schema.replace('"x-pattern"', '"pattern"'))
+    )  # templates check these
     for name, default in _leaves("value", yaml.safe_load((chart / "values.yaml").read_text("utf-8"))):
         is_automatic = default == "auto" and ".resources." in name
         found[name] = found.get(name, {}) | {
