@@ -9,7 +9,7 @@ from helm.render import documented_files
 from kube.commands import CommandError, get, kubectl, until
 from kube.forwarding import forwarded
 from kube.overview import Overview
-from kube.production import PODS, STREAM, UPGRADE, prepared, stalls_in
+from kube.production import STREAM, UPGRADE, prepared, stalls_in
 from kube.readme import SECTIONS
 from kube.traefik import NAMES
 
@@ -108,21 +108,30 @@ def test_signed_viewers_play_while_a_release_moves_to_zones_and_is_updated(
 ):
     """Pune's only pod is replaced together with one of Mumbai's, so the other one has all viewers meanwhile."""
     (tmp_path / "two.yaml").write_text("zones: {mumbai: {nodes: 2}, pune: {nodes: 1}, delhi: null}")
-    with prepared(namespaces, traefik_image, tmp_path, {"autoscaling": {"enabled": False}}) as production:
+    values = {"autoscaling": {"enabled": False}, "replicas": 1}
+    with prepared(namespaces, traefik_image, tmp_path, values, low_latency=False) as production:
         reader, release = production.reader, production.release
-        signed_url = production.create_secrets()
+        production.create_secrets()
         reader.run("helm install edge helm/edge -f production.yaml -f signed.yaml --wait --timeout 10m")
         with pytest.raises(CommandError, match="Move to zones"):
             reader.run(f"{UPGRADE} -f cities.yaml")
-        with production.watched(note, signed_url, f"--key-file={tmp_path / 'signer.json'}"):
+        with production.audience() as audience:
+            options = f"--key-file={tmp_path / 'signer.json'}", "--city=mumbai=50%", "--city=pune=50%"
+            stops = [audience.load_test(STREAM + "?zone={city}", range(8), *options)]
+            production.wait_for_viewers(8)
             reader.run(SECTIONS["Move to zones"][0].replace("cities.yaml", "cities.yaml -f two.yaml"))
-            production.wait_for_pods(PODS)
-        assert [pod.name for pod in release.pods()] == ["edge-mumbai-0", "edge-mumbai-1", "edge-pune-0"]
-        with production.watched(
-            note, signed_url, f"--key-file={tmp_path / 'signer.json'}", may_redirect=True
-        ):
+            stops.append(audience.load_test(STREAM + "?zone={city}", range(8, 16), *options))
+            production.wait_for_viewers(16)
             reader.run(f"{UPGRADE} --set podAnnotations.version=next")
-            production.wait_for_pods(PODS)
+            production.wait_for_pods(3)
+            reports = [stop() for stop in stops]
+        for report in reports:
+            note(f"{stalls_in(report)}; errors {report['errors']}; from {report['nodes']}")
+        assert [(report["stalls"]["count"], report["errors"]) for report in reports] == [(0, {})] * 2
+        assert reports[1]["nodes"].keys() >= {"mumbai.live.example.com", "pune.live.example.com"}
+        # With Helm 4, this needs the hook for the StatefulSet of a zone.
         kubectl("scale", "statefulset", "edge-pune", "--replicas=2", "-n", release.namespace)
-        reader.run(f"{UPGRADE} --set zones.mumbai.networks={{198.51.100.0/25}} && helm test edge")
-        production.wait_for_pods(PODS)
+        reader.run(UPGRADE)
+        production.wait_for_pods(3)
+        reader.run("helm test edge")
+        assert [pod.name for pod in release.all_ready()] == ["edge-mumbai-0", "edge-mumbai-1", "edge-pune-0"]

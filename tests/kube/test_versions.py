@@ -7,11 +7,12 @@ import pytest
 from helm.render import CHART, code_blocks, render
 from kube.clients import ORIGIN_URL, Viewers, origin_of
 from kube.commands import apply, until
-from kube.production import PODS, prepared
+from kube.production import PODS, STREAM, assert_no_stall, prepared, stalls_in
 from kube.releases import Release
 from surface.releases import LAST
 
 VIEWERS = 60
+OUTSIDE_VIEWERS = 20  # with TLS, through Traefik and the proxies
 REDIRECTED_S = 30
 
 
@@ -57,17 +58,25 @@ def test_the_installation_of_the_last_readme_is_updated_and_rolled_back(
 ):
     """With its production.yaml and its commands, behind Traefik. The StatefulSet stays, and nobody stalls."""
     readme = (released_chart / "README.md").read_text("utf-8").partition("## Install it for viewers")[2]
-    with prepared(namespaces, traefik_image, tmp_path) as production:
+    with prepared(namespaces, traefik_image, tmp_path, low_latency=False) as production:
         reader, release = production.reader, production.release
         (tmp_path / "production.yaml").write_text(code_blocks(readme, "yaml")[0])
         reader.run(code_blocks(readme, "sh")[0].replace("helm/edge", str(released_chart.resolve())))
         production.wait_for_pods(PODS)
         (before,) = release.stateful_sets()
-        for block, image in enumerate((render().edge["image"], f"localhost/edge:{LAST}")):
-            with production.watched(note):
+        with production.audience() as audience:
+            stop = audience.load_test(STREAM, range(OUTSIDE_VIEWERS))
+            production.wait_for_viewers(OUTSIDE_VIEWERS)
+            began = time.time()
+            for block, image in enumerate((render().edge["image"], f"localhost/edge:{LAST}")):
                 reader.follow("Update and roll back", block)
                 production.wait_for_pods(PODS)
-            (now,) = release.stateful_sets()
-            assert now["metadata"]["uid"] == before["metadata"]["uid"]
-            assert now["spec"]["template"]["spec"]["containers"][0]["image"] == image
-            reader.run("helm test edge")
+                (now,) = release.stateful_sets()
+                assert now["metadata"]["uid"] == before["metadata"]["uid"]
+                assert now["spec"]["template"]["spec"]["containers"][0]["image"] == image
+                note(f"{image} runs after {time.time() - began:.0f} s")
+            took_s, report = time.time() - began, stop()
+        note(f"{stalls_in(report)}; errors {report['errors']}; {report['counts']['segments']} segments")
+        assert_no_stall(report)
+        assert (report["errors"], report["failed_starts"]["count"]) == ({}, 0)
+        assert report["counts"]["segments"] > OUTSIDE_VIEWERS * took_s / 2

@@ -155,7 +155,8 @@ def _workload(namespace, image, machine):
             "--ping=true",
         ],
         "readinessProbe": {"httpGet": {"path": "/ping", "port": 8080}, "periodSeconds": 1},
-        "resources": {"requests": {"cpu": "200m", "memory": "128Mi"}},
+        # With less, it waits for the processor whenever a pod starts on its machine.
+        "resources": {"requests": {"cpu": "800m", "memory": "128Mi"}},
         "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
     }
     user = {"runAsNonRoot": True, "runAsUser": 65532, "seccompProfile": {"type": "RuntimeDefault"}}
