@@ -16,7 +16,7 @@ from edge.state.token_bucket import TokenBucket
 
 log = logging.getLogger(__name__)
 
-QUEUE_MAX = 16
+QUEUE_MAX = 32
 BURST = 25  # as for Kubernetes' own components
 INTERVAL_S = 30.0  # between Events after a burst: the API server stores each Event for an hour
 AGE_MAX_S = 600.0  # older Events are dropped

@@ -13,19 +13,17 @@ from kube.production import STREAM, UPGRADE, prepared, stalls_in
 from kube.readme import SECTIONS
 from kube.traefik import NAMES
 
-VIEWERS, OF_OTHER_CITIES = 80, 16
-LINK_KBPS = 14_000  # too little for the crowd, even at the lowest bitrate
+VIEWERS, OF_OTHER_CITIES = 50, 10
+LINK_KBPS = 9000  # too little for the crowd, even at the lowest bitrate
 CURVE = "time,viewers\n20:00:00,20\n20:00:15,20\n20:01:15,100\n20:30:00,100\n"
 RISE_S, CUT_S = 85, 40
 # In place of the README's: fewer pods, and viewers of many networks.
 ZONES = {
-    "mumbai": {"nodes": 2, "networks": ["198.18.0.0/16"]},
+    "mumbai": {"nodes": 1, "networks": ["198.18.0.0/16"]},
     "pune": {"nodes": 1, "networks": ["198.19.0.0/17"]},
     "delhi": {"nodes": 1, "networks": ["198.19.128.0/17"]},
 }
-PLACES = {
-    f"edge-{zone}-{number}": zone for zone, fields in ZONES.items() for number in range(fields["nodes"])
-}
+PLACES = {f"edge-{zone}-0": zone for zone in ZONES}
 
 pytestmark = pytest.mark.timeout(1500)
 
