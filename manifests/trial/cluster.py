@@ -39,9 +39,8 @@ class Cluster:
         for name in [name for name in os.environ if name.startswith("HELM_KUBE")]:
             del os.environ[name]  # they would override the kubeconfig
         if self.engine == "podman":
-            os.environ.setdefault(
-                KIND_ENGINE, "podman"
-            )  # kind would take a Docker that is installed and does not run
+            # kind would take a Docker that is installed and does not run.
+            os.environ.setdefault(KIND_ENGINE, "podman")
             if self.tool == "minikube":  # it would run Podman with sudo
                 is_rootless = query("podman", "info", "--format={{.Host.Security.Rootless}}").strip()
                 os.environ.setdefault("MINIKUBE_ROOTLESS", is_rootless)
@@ -169,15 +168,8 @@ class Cluster:
         if self.tool == "kind":
             run(self.engine, "exec", machine, "sh", "-c", script, quiet=True)
         else:
-            run(
-                "minikube",
-                "ssh",
-                *self._own,
-                "--node",
-                machine,
-                f"sudo sh -c {shlex.quote(script)}",
-                quiet=True,
-            )
+            as_root = f"sudo sh -c {shlex.quote(script)}"
+            run("minikube", "ssh", *self._own, "--node", machine, as_root, quiet=True)
 
     def remove(self) -> None:
         """Delete the cluster and its kubeconfig."""

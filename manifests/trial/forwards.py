@@ -83,7 +83,7 @@ class Forwards:
             ready = [
                 Target(f"pod/{pod['metadata']['name']}", remote, pod["metadata"]["uid"])
                 for pod in pods
-                if pod["metadata"]["labels"][COMPONENT] == component and is_ready(pod)
+                if pod["metadata"]["labels"].get(COMPONENT) == component and is_ready(pod)
             ]
             port = self._ports[name]
             if ready:  # stay with a pod as long as it is ready

@@ -50,15 +50,8 @@ def build(engine: str, archive: Path, *, with_loadtest: bool = False) -> Image:
     try:
         run(engine, "build", "--tag", BUILT, ".")
         if with_loadtest:
-            run(
-                engine,
-                "build",
-                "--tag",
-                built,
-                "--file=loadtest/Containerfile",
-                f"--build-arg=EDGE={BUILT}",
-                ".",
-            )
+            on_edge = "--file=loadtest/Containerfile", f"--build-arg=EDGE={BUILT}"
+            run(engine, "build", "--tag", built, *on_edge, ".")
     except TrialError as error:
         raise TrialError(
             f"{error}; the reason is above. If pip does not trust the certificates of your network, "
