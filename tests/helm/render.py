@@ -129,6 +129,11 @@ class Rendered:
             [one for one in self.objects if one["metadata"].get("labels", {}).get("edge/zone") == name]
         )
 
+    def last_zone(self):
+        """The objects of the last of several zones; without zones, all objects."""
+        name = self.all("StatefulSet")[-1]["metadata"]["labels"].get("edge/zone")
+        return self.of_zone(name) if name else self
+
     @property
     def pod(self):
         """The pod spec of the nodes."""

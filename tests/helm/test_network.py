@@ -24,8 +24,9 @@ def test_gossip_and_admin_ports_are_only_on_the_headless_service(path):
     for one in made.all("Service"):
         internal = {port["name"] for port in one["spec"]["ports"]} & {"udp-gossip", "http-admin"}
         if component_of(one) != "gossip":
-            assert bool(internal) is (one["spec"].get("clusterIP") == "None")
-    assert {port["name"] for port in made.ports if "hostPort" in port} <= {"http-public"}
+            assert bool(internal) is (component_of(one) == "headless")
+    assert made.one("Service", "headless")["spec"]["clusterIP"] == "None"
+    assert {port["name"] for port in made.last_zone().ports if "hostPort" in port} <= {"http-public"}
 
 
 def test_dual_stack_applies_to_all_services():

@@ -70,7 +70,7 @@ def test_an_init_container_writes_the_configuration_from_the_settings_of_the_nod
 @needs("nginx")
 @pytest.mark.parametrize("path", CI, ids=lambda path: path.stem.removesuffix("-values"))
 def test_nginx_accepts_the_configuration_of_the_example_values(path, tmp_path):
-    made = render(path)
+    made = render(path).last_zone()
     replaced = {"EDGE_NGINX_FOLDER": str(tmp_path), "EDGE_NGINX_USER": getpass.getuser()}
     replaced["EDGE_NGINX_HTTP3"] = (
         "false"  # the nginx of Debian 12 does not know it; tests/kube/test_nginx.py does

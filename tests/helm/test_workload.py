@@ -85,7 +85,7 @@ def test_cluster_id_and_seeds():
 
 @pytest.mark.parametrize("path", CI, ids=lambda path: path.stem)
 def test_the_program_accepts_the_settings_of_the_example_values(path):
-    values, config = values_of(path), render(path).config()
+    values, config = values_of(path), render(path).last_zone().config()
     address = "[fd00::3]" if values.get("ipFamily") == "IPv6" else "10.1.2.3"
     name = f"{values.get('nodeNamePrefix', '')}edge-1"
     assert (config.node.name, config.kubernetes.node_name) == (name, "worker-2")
@@ -171,7 +171,7 @@ def quantity(text):
 )
 def test_a_full_cache_gets_no_pod_evicted(values):
     """Kubernetes compares the disk usage of the pod with the limits of its containers together."""
-    pod = render(values).pod
+    pod = render(values).last_zone().pod
     volumes = [one["emptyDir"] for one in pod["volumes"] if "emptyDir" in one]
     used = sum(quantity(one["sizeLimit"]) for one in volumes if "medium" not in one)
     limits = [
