@@ -155,7 +155,7 @@ def _workload(namespace, image, machine):
             "--ping=true",
         ],
         "readinessProbe": {"httpGet": {"path": "/ping", "port": 8080}, "periodSeconds": 1},
-        # With less, it waits for the processor whenever a pod starts on its machine.
+        # It carries all media, also while a pod starts on its machine.
         "resources": {"requests": {"cpu": "800m", "memory": "128Mi"}},
         "securityContext": {"allowPrivilegeEscalation": False, "capabilities": {"drop": ["ALL"]}},
     }
