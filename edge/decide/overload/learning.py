@@ -5,7 +5,7 @@ A link is full if more viewers bring no more bytes, while viewers of many networ
     seconds    viewers    Mbit/s    slowed
     0 to 4       150        235        3%
     4 to 8       190        232       12%
-    8 to 12      230        236       35%      →  the link carries 234 / 0.93 = 250 Mbit/s
+    8 to 12      230        236       35%      →  the link carries about 234 / 0.93 = 250 Mbit/s
 
 Neither sign is enough. Slow phones bring few bytes too, but slow nobody else down. Packet loss and a slow origin slow
 everybody down, but each further viewer still brings bytes.
@@ -18,8 +18,8 @@ when the node is full for the first time in a while. So a wrong or outdated one 
 
 import math
 from collections.abc import Mapping, Sequence
-from itertools import batched
-from statistics import fmean
+from itertools import accumulate, batched
+from statistics import fmean, linear_regression
 from typing import NamedTuple
 
 from edge.decide.overload.thresholds import LINK_PAYLOAD
@@ -40,6 +40,7 @@ _MOST_WAIT = 0.5  # this share needs no rise: the link may have been full before
 _EXPLAINED_MAX = 0.25  # share of the seconds in which something else may have held viewers back
 _START_S = 3  # until a new viewer has reached their bitrate
 READINGS_KEPT = 3 * _PERIODS_S[-1] + _START_S
+_BUFFERED_S = 0.5  # of each viewer's media wait at a full link. This is half of a short segment.
 _CARRIED_S = 12  # a multiple of the usual durations of segments
 # Factors of a limit. Smaller changes are chance, and the figure should not jump.
 _RISE = 1.05
@@ -150,8 +151,21 @@ def _rate_of_full_link(readings: Sequence[Reading]) -> float:
             have_slowed |= _has_risen([reading.slowed for reading in span])
         is_explained = fmean(reading.is_explained for reading in span) > _EXPLAINED_MAX
         if has_same_rate and has_more_viewers and have_slowed and not is_explained:
-            return fmean(rates[1:])
+            return _without_buffers(span)
     return 0.0
+
+
+def _without_buffers(span: Sequence[Reading]) -> float:
+    """What a full link has carried, kbit/s.
+
+    The node counts a segment when a proxy takes it, so its rate has bursts. A line through the running total evens them
+    out. And while the crowd grows, a part of the bytes only fills the buffers of new viewers' connections.
+    """
+    seconds = range(len(span))
+    viewers = [max(1, reading.viewers) for reading in span]
+    sent_kbps = linear_regression(seconds, list(accumulate(reading.kbps for reading in span))).slope
+    growth_per_s = linear_regression(seconds, viewers).slope / fmean(viewers)
+    return sent_kbps * (1 - _BUFFERED_S * growth_per_s)
 
 
 def _means(values: Sequence[float]) -> list[float]:

@@ -2,6 +2,7 @@
 
 import math
 import random
+from itertools import pairwise
 
 import pytest
 
@@ -128,6 +129,17 @@ def test_a_known_cause_teaches_nothing(is_explained, kbps):
         Reading(234_000, 120 + 10 * second, second / 30, second / 30, is_explained) for second in range(15)
     ]
     assert learn(Bandwidth(), readings, 0).kbps == kbps
+
+
+@pytest.mark.parametrize("bursts", [(0, 0, 0, 1500), (1500, 0, 0, 0), (0, 0, 1500, 0)])
+def test_bytes_that_wait_at_a_full_link_do_not_count(bursts):
+    """The link carries 3,720 kbit of bodies a second. Each new viewer adds half a segment to its queue."""
+    queued_kbit = [150 * (8 + 2 * second) + bursts[second % 4] * (second > 8) for second in range(16)]
+    readings = [
+        Reading(3720 + after - before, 10 + 2 * second, second / 20, second / 20)
+        for second, (before, after) in enumerate(pairwise(queued_kbit))
+    ]
+    assert learn(Bandwidth(), readings, 0).kbps == pytest.approx(4000, rel=0.08)
 
 
 @pytest.mark.parametrize(("spare_kbps", "kbps"), [(0, 0), (900, 1000)])
