@@ -181,11 +181,11 @@ def _has_risen(shares: Sequence[float]) -> bool:
 def slowed_shares(by_provider: Mapping[str, Slowdown], own_provider: str) -> tuple[float, float]:
     """The shares of the viewers who wait, and who have slowed down in any way; 0 if they are in too few networks.
 
-    The provider with most of them is left out, since the fault may be on its path. It certainly is, if that provider
-    has twice the share of the others. A node inside a provider's network has no such path to it.
+    The provider with most of them is left out, since the fault may be on its path. It certainly is, if that provider's
+    share is far above that of the others. A node inside a provider's network has no such path to it.
     """
     named = [name for name in by_provider if name not in ("", own_provider)]
     worst = max(named, key=lambda name: by_provider[name].slowed_kbps, default=None)
     others = Slowdown.total(slowdown for name, slowdown in by_provider.items() if name != worst)
-    is_one_path = worst is not None and by_provider[worst].shares[1] > 2 * others.shares[1]
+    is_one_path = worst is not None and by_provider[worst].shares[1] > others.shares[1] + _SLOWED
     return (0.0, 0.0) if is_one_path or len(others.networks) < NETWORKS_MIN else others.shares

@@ -47,6 +47,7 @@ FULL_LINKS = {
     "long segments": (GROWING | {"segment_s": 6}, 150),
     "changing scenes": (GROWING | {"scene": changing_scenes}, 120),
     "a link without a queue": (GROWING | {"queue_s": 0}, 120),
+    "three providers": (GROWING | {"provider": lambda rng: rng.choice("aaabbc")}, 120),
     "dash": (GROWING | {"has_playlists": False}, 120),
 }
 CROWD = {"viewers": ramp(20, 120, 30, 90)}
