@@ -14,9 +14,9 @@ from kube.readme import SECTIONS
 from kube.traefik import NAMES
 
 VIEWERS, OF_OTHER_CITIES = 50, 10
-LINK_KBPS = 9000  # too little for the crowd, even at the lowest bitrate
-CURVE = "time,viewers\n20:00:00,20\n20:00:15,20\n20:01:15,100\n20:30:00,100\n"
-RISE_S, CUT_S = 85, 40
+LINK_KBPS = 7000  # for 28 of the 40 viewers in Mumbai, at the lowest bitrate
+CURVE = "time,viewers\n20:00:00,20\n20:00:15,20\n20:01:45,100\n20:30:00,100\n"
+RISE_S, CUT_S = 110, 40
 # In place of the README's: fewer pods, and viewers of many networks.
 ZONES = {
     "mumbai": {"nodes": 1, "networks": ["198.18.0.0/16"]},
@@ -75,7 +75,9 @@ def test_other_cities_take_a_part_of_a_crowd_and_the_viewers_of_a_cut_zone(citie
 
         def others_have_taken_a_part():
             viewers = overview.now("Viewers by zone")
-            return viewers["pune"] + viewers["delhi"] >= 2 * OF_OTHER_CITIES
+            if viewers["pune"] + viewers["delhi"] < 2 * OF_OTHER_CITIES:
+                raise CommandError(f"viewers by zone: {viewers}")
+            return True
 
         until(others_have_taken_a_part, 60, "the other cities have twice their own viewers")
         time.sleep(10)  # for the last arrivals, and two scrapes
