@@ -129,6 +129,7 @@ class Production:
     def watched(self, note, url=STREAM, *options, may_redirect=False):
         """Viewers, some with low latency, and ffmpeg play during the block, without a stall or a failed request."""
         before, count = self.traefik.statuses(), VIEWERS + LOW_LATENCY_VIEWERS
+        opened = time.time()
         with self.audience() as audience:
             check_control = self.control(audience, note)
             reports = [
@@ -150,8 +151,8 @@ class Production:
         assert_no_stall(plain)
         assert_no_stall(low)
         assert [(one["errors"], one["failed_starts"]["count"]) for one in (plain, low)] == [({}, 0)] * 2
-        # 499: a player has changed its mind.
-        assert statuses.keys() <= {200, 206, 499, *[302] * may_redirect}
+        assert self.traefik.failed_requests(time.time() - opened) == []
+        assert {status for status in statuses if status < 400} <= {200, 206, *[302] * may_redirect}
         assert plain["counts"]["segments"] > VIEWERS * took_s / 4
         assert low["counts"]["parts"] > LOW_LATENCY_VIEWERS * took_s / 2
         assert ffmpeg_s > took_s - 15

@@ -76,10 +76,20 @@ class Traefik:
                 found[int(line.split('"')[1])] += int(float(line.rpartition(" ")[2]))
         return found
 
+    def _log(self, since_s):
+        return kubectl("logs", "traefik", "-n", self._namespace, f"--since={since_s:.0f}s")
+
+    def failed_requests(self, since_s):
+        """The access log's lines of the viewers' requests that failed in the last seconds.
+
+        499 is a player that has changed its mind. /v1/ready is a node's probe, which a draining pod answers with 503.
+        """
+        failed = re.findall(r'^.* HTTP/[\d.]+" (?!499)[45]\d\d .*$', self._log(since_s), re.MULTILINE)
+        return [line for line in failed if '"GET /v1/ready ' not in line]
+
     def slow_requests(self, since_s):
         """The access log's lines of the slowest requests in the last seconds, each with its backend."""
-        text = kubectl("logs", "traefik", "-n", self._namespace, f"--since={since_s:.0f}s")
-        found = re.findall(r"^(.*) (\d+)ms$", text, re.MULTILINE)
+        found = re.findall(r"^(.*) (\d+)ms$", self._log(since_s), re.MULTILINE)
         slow = sorted(((int(ms), line) for line, ms in found if int(ms) >= 1000 * _SLOW_S), reverse=True)
         return [f"{ms} ms: {line}" for ms, line in slow[:10]]
 
