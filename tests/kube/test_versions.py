@@ -12,7 +12,6 @@ from kube.releases import Release
 from surface.releases import LAST
 
 VIEWERS = 60
-OUTSIDE_VIEWERS = 20  # with TLS, through Traefik and the proxies
 REDIRECTED_S = 30
 
 
@@ -65,8 +64,8 @@ def test_the_installation_of_the_last_readme_is_updated_and_rolled_back(
         production.wait_for_pods(PODS)
         (before,) = release.stateful_sets()
         with production.audience() as audience:
-            stop = audience.load_test(STREAM, range(OUTSIDE_VIEWERS))
-            production.wait_for_viewers(OUTSIDE_VIEWERS)
+            stop = audience.load_test(STREAM, range(VIEWERS))
+            production.wait_for_viewers(VIEWERS)
             began = time.time()
             for block, image in enumerate((render().edge["image"], f"localhost/edge:{LAST}")):
                 reader.follow("Update and roll back", block)
@@ -79,4 +78,4 @@ def test_the_installation_of_the_last_readme_is_updated_and_rolled_back(
         note(f"{stalls_in(report)}; errors {report['errors']}; {report['counts']['segments']} segments")
         assert_no_stall(report)
         assert (report["errors"], report["failed_starts"]["count"]) == ({}, 0)
-        assert report["counts"]["segments"] > OUTSIDE_VIEWERS * took_s / 2
+        assert report["counts"]["segments"] > VIEWERS * took_s / 2
