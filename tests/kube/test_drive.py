@@ -72,8 +72,8 @@ def test_machines_simulate_viewers_together(live, run_job, tmp_path, note):
     )
     assert result["indices"] == list(range(MACHINES))
     assert peak == VIEWERS
-    # Viewers of one stream gather on its owners, so not every node needs to have some.
-    assert set(result["nodes"]) <= {f"{pod.ip}:7780" for pod in live.release.pods()}
+    # The pod that the Service chooses serves the playlists. Media may come from there too, or from any other pod.
+    assert set(result["nodes"]) <= {"edge", *(f"{pod.ip}:7780" for pod in live.release.pods())}
     assert sum(result["nodes"].values()) > 10 * VIEWERS
     assert len(machines) > 1
     assert holds(result), result["verdicts"]
