@@ -40,7 +40,7 @@ _MOST_WAIT = 0.5  # this share needs no rise: the link may have been full before
 _EXPLAINED_MAX = 0.25  # share of the seconds in which something else may have held viewers back
 _START_S = 3  # until a new viewer has reached their bitrate
 READINGS_KEPT = 3 * _PERIODS_S[-1] + _START_S
-_BUFFERED_S = 0.5  # of each viewer's media wait at a full link. This is half of a short segment.
+_BUFFERED_S = 0.5  # how much media of each viewer waits in the queue of a full link: half of a short segment
 _CARRIED_S = 12  # a multiple of the usual durations of segments
 # Factors of a limit. Smaller changes are chance, and the figure should not jump.
 _RISE = 1.05
