@@ -10,16 +10,15 @@ import aiohttp
 import orjson
 
 from edge.demo.cluster import fetch
-from edge.demo.providers import ProviderPaths, subscribe
+from edge.demo.providers import ProviderPaths, subscriber_of
 from edge.demo.viewers import DemoViewer, ViewerContext, ViewerSettings, ViewerTotals
 from edge.http_client import create_client
 from edge.model import ConfigError
+from edge.net.machine import allow_open_files
 
 REPORT_EVERY_S = 2.0
 _STEP_S = 0.25
-# On a busy machine this process may pause for a second, which must not look like an unreachable node.
-_TIMEOUT = aiohttp.ClientTimeout(total=6, sock_connect=3)
-_CONNECTIONS = 2000
+_TIMEOUT = aiohttp.ClientTimeout(total=6)
 
 
 @dataclass(eq=False, repr=False)
@@ -51,9 +50,8 @@ class Audience:
     async def _watch(self, number: int) -> None:
         settings = self.context.settings
         zone = self._zones[number]
-        if settings.faults_url:
-            subscribe(zone, self._zones[:number].count(zone))
-        await DemoViewer(zone, self.context, random.Random(f"{settings.seed}:{number}")).run()
+        subscriber = subscriber_of(zone, self._zones[:number].count(zone)) if settings.faults_url else None
+        await DemoViewer(zone, self.context, random.Random(f"{settings.seed}:{number}"), subscriber).run()
 
 
 def assign_zones(shares: Mapping[str, float], viewers: int) -> list[str]:
@@ -81,13 +79,10 @@ async def run_viewers(
 ) -> ViewerTotals:
     """Run the audience until `stop`; prints counters as JSON every `REPORT_EVERY_S`."""
     counts = ViewerTotals()
-    connector = aiohttp.TCPConnector(limit=_CONNECTIONS)
+    allow_open_files()
     paths = ProviderPaths(settings.nodes)
-    async with (
-        create_client(connector=connector, timeout=_TIMEOUT, middlewares=(paths.send,)) as session,
-        asyncio.TaskGroup() as group,
-    ):
-        audience = Audience(ViewerContext(settings, session, counts), group)
+    async with create_client(timeout=_TIMEOUT) as session, asyncio.TaskGroup() as group:
+        audience = Audience(ViewerContext(settings, paths, counts), group)
         wanted = _follow_match(settings.match_url, session) if settings.match_url else _arrive(settings)
         tasks = [group.create_task(_report(counts, out)), group.create_task(audience.follow(wanted))]
         if settings.faults_url:

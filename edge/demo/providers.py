@@ -6,7 +6,6 @@ All viewers connect from loopback, so each names their address in X-Forwarded-Fo
 import asyncio
 import itertools
 from collections.abc import Iterable
-from contextvars import ContextVar
 from typing import NamedTuple
 
 import aiohttp
@@ -15,19 +14,18 @@ from yarl import URL
 from edge.demo.cities import CITIES
 from edge.demo.cluster import fetch
 
-THIN_KBPS = 80  # for each response; the lowest video rendition has 140
+THIN_KBPS = 80  # for each segment; the lowest video rendition has 140
 _POLL_S = 0.5
 _OWN_ISPS = {city.name: city.isp for city in CITIES}
 _ISPS = tuple(dict.fromkeys(_OWN_ISPS.values()))
 _NETWORKS = {place: f"10.{index}" for index, place in enumerate(itertools.product(_OWN_ISPS, _ISPS))}
 
 
-class _Subscriber(NamedTuple):
+class Subscriber(NamedTuple):
+    """A viewer at their provider."""
+
     isp: str
     address: str
-
-
-_subscriber = ContextVar[_Subscriber]("subscriber")
 
 
 def places_table() -> str:
@@ -40,15 +38,12 @@ def largest_city(isp: str) -> str:
     return max((city for city in CITIES if city.isp == isp), key=lambda city: city.share).name
 
 
-def subscribe(zone: str, number: int) -> None:
-    """Give the requests of the current task the provider and the address of a city's viewer with this number.
-
-    Every second viewer has the provider of the city's node.
-    """
+def subscriber_of(zone: str, number: int) -> Subscriber:
+    """A city's viewer with this number. Every second one has the provider of the city's node."""
     others = [isp for isp in _ISPS if isp != _OWN_ISPS[zone]]
     isp = others[number // 2 % len(others)] if number % 2 else _OWN_ISPS[zone]
     host, subnet = divmod(number, 256)
-    _subscriber.set(_Subscriber(isp, f"{_NETWORKS[zone, isp]}.{subnet}.{host + 1}"))
+    return Subscriber(isp, f"{_NETWORKS[zone, isp]}.{subnet}.{host + 1}")
 
 
 class ProviderPaths:
@@ -66,19 +61,6 @@ class ProviderPaths:
                 self._thin = {(isp, largest_city(isp)) for isp in isps}
             await asyncio.sleep(_POLL_S)
 
-    async def send(
-        self, request: aiohttp.ClientRequest, handler: aiohttp.ClientHandlerType
-    ) -> aiohttp.ClientResponse:
-        """A middleware that names the viewer, and holds a response for as long as it would take on a thin path."""
-        if (subscriber := _subscriber.get(None)) is None:
-            return await handler(request)
-        request.headers["X-Forwarded-For"] = subscriber.address
-        path = (subscriber.isp, self._zones.get(request.url.host_port_subcomponent))
-        response = await handler(request)
-        if path in self._thin:
-            try:
-                await asyncio.sleep(8 * (response.content_length or 0) / (1000 * THIN_KBPS))
-            except asyncio.CancelledError:
-                response.close()
-                raise
-        return response
+    def delay_s(self, isp: str, host: str, size: int) -> float:
+        """How much longer a segment from a node takes on a thin path."""
+        return 8 * size / (1000 * THIN_KBPS) if (isp, self._zones.get(host)) in self._thin else 0.0

@@ -1,7 +1,7 @@
 """A viewer of the demo, who watches one session after another with the simulated player (`edge.player`).
 
 Each has a zone, a screen size and a language. If their node fails, they ask for another one; if the picture stands
-still, they start the player again. All viewers share one connection pool.
+still, they start the player again.
 """
 
 import asyncio
@@ -11,11 +11,11 @@ from bisect import bisect_right
 from collections import Counter
 from collections.abc import Mapping
 from contextlib import AsyncExitStack
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
-import aiohttp
 from yarl import URL
 
+from edge.demo.providers import ProviderPaths, Subscriber
 from edge.player import viewer as player
 from edge.player.access import Access, Ticket
 from edge.player.counts import Counts
@@ -30,6 +30,7 @@ _BACKOFF_MIN_S = 0.1
 _BACKOFF_MAX_S = 2.0
 _ROUTE_TRIES = 4
 _ROUTE = LoadPolicy(first_byte_s=2.0, load_s=2.0, timeout_retries=0, error_retries=0)
+_MANIFEST = LoadPolicy(first_byte_s=6.0, load_s=6.0, timeout_retries=0, error_retries=0)
 _LANGUAGES = 64  # more than any stream has
 # Most watch on phones: half of the viewers want only the lowest bitrate, 80% at most the second, 95% the third.
 _SCREENS = (0.5, 0.8, 0.95)
@@ -72,29 +73,34 @@ class ViewerContext:
     """Shared by all viewers."""
 
     settings: ViewerSettings
-    session: aiohttp.ClientSession
+    paths: ProviderPaths
     counts: ViewerTotals
 
 
 class DemoViewer:
     """One viewer in a zone, with random numbers of their own."""
 
-    def __init__(self, zone: str, context: ViewerContext, rng: random.Random) -> None:
+    def __init__(
+        self, zone: str, context: ViewerContext, rng: random.Random, subscriber: Subscriber | None = None
+    ) -> None:
         self._zone = zone
+        self._isp = subscriber.isp if subscriber else ""
+        self._paths = context.paths
+        headers = (("X-Forwarded-For", subscriber.address),) if subscriber else ()
         self._rng = rng
         self._settings = context.settings
         self._totals = context.counts
         self._zones = {URL(url).host_port_subcomponent: zone for zone, url in self._settings.nodes}
         self._profile = player.ViewerProfile(
             urls=(),
-            ticket=Ticket(Access(), 0, zone),
+            ticket=Ticket(Access(headers=headers), 0, zone),
             route=True,
             screen=(bisect_right(_SCREENS, rng.random()), len(_SCREENS) + 1),
             language=rng.randrange(_LANGUAGES),
             is_patient=False,
             stays=True,
             route_policy=_ROUTE,
-            client=context.session,
+            manifest_policy=_MANIFEST,
         )
         self._host = ""  # of the node from which they watch
 
@@ -120,7 +126,13 @@ class DemoViewer:
         """Run a player, and add its counts to the totals each second."""
         counts = Counts()
         added = Counter[str]()
-        viewer = player.Viewer(self._profile, counts, None, rng, time.monotonic())
+        client = self._profile.ticket.create_client(())
+        profile = replace(
+            self._profile,
+            client=client,
+            last_mile=lambda size, *_: self._paths.delay_s(self._isp, viewer.host, size),
+        )
+        viewer: player.Viewer = player.Viewer(profile, counts, None, rng, time.monotonic())
         played_at = time.monotonic()
         has_left = asyncio.Event()
         try:
@@ -136,6 +148,7 @@ class DemoViewer:
                     self._set_host(viewer.host)
                 playing.cancel()
         finally:
+            client.close()
             self._add_to_totals(viewer, counts, added)
 
     async def _play(self, viewer: player.Viewer, has_left: asyncio.Event) -> None:

@@ -1,9 +1,11 @@
 """Which bitrate a player chooses."""
 
 import math
+from bisect import bisect_right
 from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from operator import attrgetter
 
 from edge.player.stream import Pathway
 
@@ -13,29 +15,25 @@ _UP_SEGMENTS = 2.0  # that must be buffered before the player chooses a higher b
 _CAPPED_S = 30.0  # after which a bitrate that the node refused is tried again
 _SAMPLES = 5
 _SHORTEST_S = 1e-4
+_KBPS = attrgetter("kbps")
 
 
 class Throughput:
     """Harmonic mean of the last segments, which a single fast segment hardly changes."""
 
     def __init__(self) -> None:
-        self._rates: deque[float] = deque(maxlen=_SAMPLES)
+        self.kbps: float | None = None  # before the first segment
+        self._kilobit_s: deque[float] = deque(maxlen=_SAMPLES)
 
     def add(self, size: int, seconds: float) -> None:
         """Add a segment of `size` bytes."""
-        self._rates.append(8 * size / 1000 / max(seconds, _SHORTEST_S))
+        self._kilobit_s.append(125 * max(seconds, _SHORTEST_S) / size if size else math.inf)
+        self.kbps = len(self._kilobit_s) / sum(self._kilobit_s) or None
 
     def restart(self, size: int, seconds: float) -> None:
         """Forget all segments but this one."""
-        self._rates.clear()
+        self._kilobit_s.clear()
         self.add(size, seconds)
-
-    @property
-    def kbps(self) -> float | None:
-        """Kilobits a second; None before the first segment."""
-        if not self._rates or min(self._rates) <= 0:
-            return None
-        return len(self._rates) / sum(1 / rate for rate in self._rates)
 
 
 @dataclass(slots=True)
@@ -60,7 +58,7 @@ class Adaptation:
         """The index of the variant to fetch."""
         rates = self._allowed(pathway, now)
         kbps = rates[self._index_in(rates)]
-        return max(index for index, variant in enumerate(pathway.variants) if variant.kbps == kbps)
+        return bisect_right(pathway.variants, kbps, key=_KBPS) - 1
 
     def update(self, pathway: Pathway, buffered: float, now: float) -> None:
         """Choose again after a segment; `buffered` counts segments."""
@@ -70,8 +68,11 @@ class Adaptation:
 
     def follow_cap(self, cap_kbps: int | None, pathway: Pathway, now: float) -> bool:
         """Stay within the cap that the server has announced; return whether that newly rules out a bitrate."""
+        if cap_kbps is None:
+            self._cap_kbps = math.inf
+            return False
         before = len(self._allowed(pathway, now))
-        self._cap_kbps = math.inf if cap_kbps is None else cap_kbps
+        self._cap_kbps = cap_kbps
         return len(self._allowed(pathway, now)) < before
 
     def on_capped(self, kbps: float, now: float) -> None:
@@ -108,7 +109,7 @@ class Adaptation:
         return rates
 
     def _index_in(self, rates: list[float]) -> int:
-        return max((index for index, rate in enumerate(rates) if rate <= self._kbps), default=0)
+        return max(0, bisect_right(rates, self._kbps) - 1)
 
 
 def choose_bitrate(bitrates: Sequence[float], current: int, kbps: float | None, buffered: float) -> int:
@@ -120,7 +121,7 @@ def choose_bitrate(bitrates: Sequence[float], current: int, kbps: float | None, 
     if kbps is None:
         return current
     usable = kbps * (_SAFETY if buffered >= 1 else _SAFETY_LOW_BUFFER)
-    best = max((index for index, rate in enumerate(bitrates) if rate <= usable), default=0)
+    best = max(0, bisect_right(bitrates, usable) - 1)
     if best <= current:
         return best
     return current + 1 if buffered >= _UP_SEGMENTS else current

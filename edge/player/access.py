@@ -1,26 +1,27 @@
 """How viewers get at a stream: its URLs, and their tokens, cookies, headers and trusted certificates."""
 
 import functools
+import os
 import re
-import secrets
 import ssl
+import tempfile
 import time
 from dataclasses import dataclass
+from pathlib import Path
 from urllib.parse import quote
 
-import aiohttp
+import pycurl
 from yarl import URL
 
 from edge.config import TOKEN_FIELD
 from edge.http.marks import path_to_sign
-from edge.http_client import create_viewer_client
 from edge.model import Address
+from edge.player.client import Client
 from edge.player.requester import CmcdMode, with_query
 from edge.public.signing.container import claim_for_prefix
 from edge.public.signing.keys import Key, read_signing_key
 from edge.public.signing.token import create_token
 
-VIEWER_HEADER = "X-Viewer"
 _VALID_S = 2 * 86_400  # longer than any run
 _SECRETS = re.compile(r"[?#].*|(?<=://)[^/@]*@|(?<==)[^/]{16,}", re.DOTALL)
 
@@ -37,7 +38,8 @@ class Access:
     connect_to: Address | None = None  # gets all requests, whatever their URL is
     keep_query: bool = False  # whether all requests get the query of the stream's URL
     cmcd: CmcdMode = "query"
-    proxy_socket: str = ""  # of a local proxy that makes all connections; `VIEWER_HEADER` tells it whose
+    http2: bool = False  # where a server with TLS offers it
+    run: str = ""  # tells the viewers of this run from those of another with the same seed
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +51,11 @@ class Ticket:
     city: str = ""
     address: str = ""  # from which the viewer connects; empty: any
 
+    @property
+    def name(self) -> str:
+        """Of the subscriber."""
+        return f"{self.access.run}-{self.place}" if self.access.run else str(self.place)
+
     def url(self, template: str) -> str:
         """A URL of the stream as this viewer has it."""
         url = self._fill(template.replace("{city}", quote(self.city, safe="")))
@@ -58,60 +65,52 @@ class Ticket:
         path = path_to_sign(parsed.raw_path, parsed.raw_query_string)
         claims = {
             "exp": int(time.time()) + _VALID_S,
-            "sub": f"loadtest-{self.place}",
+            "sub": f"loadtest-{self.name}",
             "cdniv": 1,
             "cdniuc": claim_for_prefix(f"{parsed.origin()}{path[: path.rfind('/') + 1]}"),
         }
         return with_query(url, f"{TOKEN_FIELD}={create_token(claims, signing_key(self.access.key_file))}")
 
-    def create_client(self, urls: tuple[str, ...]) -> aiohttp.ClientSession:
-        """A client with connections and cookies of its own; the given cookies are for the hosts of `urls`."""
+    def create_client(self, urls: tuple[str, ...]) -> Client:
+        """The client of this viewer; the given cookies are for the hosts of `urls`."""
         access = self.access
-        headers = [(name, self._fill(value)) for name, value in access.headers]
-        if not any(name.lower() == "user-agent" for name, _ in headers):
+        options: dict[int, object] = {
             # With one for all, refused viewers would look like one player that tries again.
-            headers.append(("User-Agent", f"edge-loadtest ({self.place})"))
-        connector: aiohttp.BaseConnector
-        if access.proxy_socket:
-            connector = aiohttp.UnixConnector(access.proxy_socket)
-            headers.append((VIEWER_HEADER, self.address or secrets.token_hex(8)))
-        else:
-            connector = aiohttp.TCPConnector(
-                ssl=tls_context(access.ca_file) if access.ca_file else True,
-                local_addr=(self.address, 0) if self.address else None,
-            )
-        session = create_viewer_client(
-            connector=connector,
-            headers=headers,
-            middlewares=(functools.partial(_send_to, access.connect_to),) if access.connect_to else (),
-            requote_redirect_url=False,
-            timeout=aiohttp.ClientTimeout(),  # none: each request has those of its `LoadPolicy`
-        )
-        for url in urls if access.cookies else ():
-            cookies = [(name, self._fill(value)) for name, value in access.cookies]
-            session.cookie_jar.update_cookies(cookies, URL(self.url(url), encoded=True).origin())
-        return session
+            pycurl.USERAGENT: f"edge-loadtest ({self.name})",
+            pycurl.CAINFO: authorities_file(access.ca_file),
+            pycurl.HTTP_VERSION: pycurl.CURL_HTTP_VERSION_2TLS
+            if access.http2
+            else pycurl.CURL_HTTP_VERSION_1_1,
+            pycurl.PIPEWAIT: access.http2,  # for the connection that is being made, in place of a second one
+        }
+        if self.address:
+            options[pycurl.INTERFACE] = f"host!{self.address}"
+        if access.connect_to:
+            options[pycurl.CONNECT_TO] = [f"::{access.connect_to}"]
+        headers = [f"{name}: {self._fill(value)}" if value else f"{name};" for name, value in access.headers]
+        cookies = [
+            f"{URL(self.url(url), encoded=True).raw_host}\tFALSE\t/\tFALSE\t0\t{name}\t{self._fill(value)}"
+            for url in urls
+            for name, value in access.cookies
+        ]
+        return Client(options, headers, cookies)
 
     def _fill(self, text: str) -> str:
         tokens = self.access.tokens or ("",)
         return text.replace("{city}", self.city).replace("{token}", tokens[self.place % len(tokens)])
 
 
-async def _send_to(
-    address: Address, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
-) -> aiohttp.ClientResponse:
-    """The request keeps its Host field and the name for TLS, and the response keeps its URL."""
-    request.server_hostname = request.url.raw_host
-    request.url = request.url.with_host(address.host).with_port(address.port)
-    return await send(request)
-
-
 @functools.cache
-def tls_context(ca_file: str) -> ssl.SSLContext:
-    """Trusts the system's authorities and those in a file; raises OSError if that has none."""
-    context = ssl.create_default_context()
-    context.load_verify_locations(ca_file)
-    return context
+def authorities_file(ca_file: str) -> str:
+    """A file with the system's authorities and those in `ca_file`; raises OSError if that has none."""
+    system = ssl.get_default_verify_paths().cafile
+    if not ca_file:
+        return system or os.devnull
+    ssl.create_default_context(cafile=ca_file)
+    paths = filter(None, (system, ca_file))
+    with tempfile.TemporaryFile() as file:
+        file.write(b"\n".join(Path(path).read_bytes() for path in paths))
+        return f"/proc/self/fd/{os.dup(file.fileno())}"
 
 
 @functools.cache

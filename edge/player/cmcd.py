@@ -1,16 +1,12 @@
 """What a player reports with each request: CTA-5004, version 1, as a query field or as headers."""
 
 import functools
+import itertools
 from typing import NamedTuple
 from urllib.parse import quote
 
 _ROUNDING = 100  # of buffer in milliseconds and throughput in kilobits
-_HEADERS = {
-    "CMCD-Object": ("br", "ot"),
-    "CMCD-Request": ("bl", "mtp", "su"),
-    "CMCD-Session": ("sf", "sid", "st"),
-    "CMCD-Status": ("bs",),
-}
+_HEADERS = "CMCD-Object", "CMCD-Request", "CMCD-Session", "CMCD-Status"
 
 
 class PlayerState(NamedTuple):
@@ -29,34 +25,31 @@ class PlayerState(NamedTuple):
 
 def cmcd_query(state: PlayerState) -> str:
     """`CMCD=…`, percent-encoded."""
-    return "CMCD=" + "%2C".join(map(_quote, _fields(state).values()))
+    return "CMCD=" + "%2C".join(map(_quote, sorted(itertools.chain(*_fields(state)))))
 
 
-def cmcd_headers(state: PlayerState) -> dict[str, str]:
-    """The headers that have a value."""
-    fields = _fields(state)
-    headers = {
-        name: ",".join(fields[key] for key in keys if key in fields) for name, keys in _HEADERS.items()
-    }
-    return {name: value for name, value in headers.items() if value}
+def cmcd_headers(state: PlayerState) -> list[str]:
+    """The lines of the headers that have a value."""
+    groups = zip(_HEADERS, _fields(state), strict=True)
+    return [f"{name}: {','.join(fields)}" for name, fields in groups if fields]
 
 
-def _fields(state: PlayerState) -> dict[str, str]:
-    """The text of each key that has a value, in alphabetical order."""
-    keys: dict[str, int | str | bool | None] = {
-        "bl": None if state.buffer_s is None else _round(state.buffer_s * 1000),
-        "br": None if state.kbps is None else round(state.kbps),
-        "bs": state.starved or None,
-        "mtp": None if state.throughput_kbps is None else _round(state.throughput_kbps),
-        "ot": state.object_type,
-        "sf": "d" if state.is_dash else "h",
-        "sid": f'"{state.session_id}"',
-        "st": "l" if state.is_live else "v",
-        "su": state.startup or None,
-    }
-    return {
-        key: key if value is True else f"{key}={value}" for key, value in keys.items() if value is not None
-    }
+def _fields(state: PlayerState) -> tuple[list[str], ...]:
+    """The keys and values for each of `_HEADERS`, in alphabetical order."""
+    bitrate = [] if state.kbps is None else [f"br={round(state.kbps)}"]
+    request = []
+    if state.buffer_s is not None:
+        request.append(f"bl={_round(state.buffer_s * 1000)}")
+    if state.throughput_kbps is not None:
+        request.append(f"mtp={_round(state.throughput_kbps)}")
+    if state.startup:
+        request.append("su")
+    session = [
+        "sf=d" if state.is_dash else "sf=h",
+        f'sid="{state.session_id}"',
+        "st=l" if state.is_live else "st=v",
+    ]
+    return [*bitrate, f"ot={state.object_type}"], request, session, ["bs"] if state.starved else []
 
 
 @functools.lru_cache(maxsize=4096)

@@ -5,10 +5,11 @@ import math
 import time
 from email.utils import parsedate_to_datetime
 
+from edge.player.client import Response
 from edge.player.load_policy import PLAYLIST
 from edge.player.mpd import Listed, Mpd, Period, Representation, parse_mpd
 from edge.player.penalties import Penalties
-from edge.player.requester import Request, Requester, Response, sleep_until
+from edge.player.requester import Request, Requester, sleep_until
 from edge.player.segment_index import add_index
 from edge.player.stream import (
     BEHIND_WINDOW,

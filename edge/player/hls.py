@@ -4,6 +4,7 @@ import math
 import time
 from dataclasses import dataclass, field
 
+from edge.player.client import Response
 from edge.player.hls_playlists import (
     PART,
     Entry,
@@ -14,7 +15,7 @@ from edge.player.hls_playlists import (
     resolve_uri,
 )
 from edge.player.load_policy import PLAYLIST, part_reload_policy
-from edge.player.requester import Request, Requester, Response, sleep_until, with_query
+from edge.player.requester import Request, Requester, on_tick, sleep_until, with_query
 from edge.player.stream import (
     BEHIND_WINDOW,
     DEFAULT_PATHWAY,
@@ -49,7 +50,9 @@ class _Loaded:
         playlist = self.playlist
         if playlist.can_block and self.has_changed:
             return self.requested
-        return self.requested + (playlist.part_s or playlist.target_s) / (1 if self.has_changed else 2)
+        return on_tick(
+            self.requested + (playlist.part_s or playlist.target_s) / (1 if self.has_changed else 2)
+        )
 
     def directives(self, position: float, now: float) -> str:
         """The query of a blocking reload or a delta update, in the order that caches expect."""

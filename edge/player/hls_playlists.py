@@ -5,7 +5,6 @@ import math
 import re
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping
-from operator import attrgetter
 from typing import Any, NamedTuple
 
 import m3u8
@@ -80,12 +79,12 @@ class MediaPlaylist(NamedTuple):
 
     def find(self, position: float) -> Entry | None:
         """The first segment or part at or after a position; a whole segment goes before its parts."""
-        found = [
-            entries[index]
-            for entries in (self.segments, self.parts)
-            if (index := bisect_left(entries, position, key=attrgetter("position"))) < len(entries)
-        ]
-        return min(found, key=attrgetter("position"), default=None)
+        found = None
+        for entries in (self.parts, self.segments):
+            index = bisect_left(entries, (position,))
+            if index < len(entries) and (found is None or entries[index].position <= found.position):
+                found = entries[index]
+        return found
 
     def start(self) -> float:
         """The position at which playback begins."""
@@ -120,6 +119,8 @@ def read_variables(body: bytes, url: str, imported: Mapping[str, str]) -> dict[s
 
 def resolve_uri(base: str, uri: str, variables: Mapping[str, str]) -> str:
     """The URL of a URI in the playlist at `base`, with the values of its variables."""
+    if "{$" not in uri and len(uri) <= URI_MAX:
+        return resolve_url(base, uri)
     try:
         if len(uri) + sum(len(variables[name]) for name in _VARIABLE.findall(uri)) > URI_MAX:
             raise InvalidStreamError("a URI of the playlist is too long")

@@ -7,10 +7,11 @@ from collections import Counter
 from collections.abc import Callable
 
 from edge.player.abr import Adaptation
+from edge.player.client import Response
 from edge.player.dash import DashStream
 from edge.player.load_policy import MEDIA3_ANY
 from edge.player.penalties import Penalties
-from edge.player.requester import Request, Requester, Response
+from edge.player.requester import Request, Requester
 from edge.player.rules import Action, Failure, Rules, Step
 from edge.player.steering import Steering
 from edge.player.stream import Pathway, PlaybackError, Presentation, Segment, Stream, TrackPosition

@@ -1,8 +1,6 @@
 """Sends the requests of one viewer, and counts latencies and failures."""
 
 import asyncio
-import errno
-import math
 import re
 import time
 from collections import deque
@@ -10,20 +8,16 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Literal, NamedTuple
 
-import aiohttp
-from yarl import URL
-
+from edge.player.client import Client, Response
 from edge.player.cmcd import PlayerState, cmcd_headers, cmcd_query
 from edge.player.counts import KINDS, Counts
 from edge.player.load_policy import FRAGMENT, LoadPolicy
 from edge.player.stream import PlaybackError, Resource
 
 CmcdMode = Literal["headers", "query", "off"]
-EXHAUSTED = "no sockets left"  # at this machine
 REFUSALS = "status 429", "status 503"
-_BODY_MAX_BYTES = 32 * 1024 * 1024  # of what is kept; media are only counted
-_EXHAUSTED_ERRORS = errno.EMFILE, errno.ENFILE, errno.EADDRNOTAVAIL, errno.ENOBUFS
 _NOT_FOUND = 404
+_TICK_S = 0.05
 _EXCERPT_BYTES = 120
 _ORIGIN_PARTS = 3  # of "http://host" between slashes
 _CMSD = "CMSD-Dynamic"
@@ -56,20 +50,9 @@ class Request(NamedTuple):
     object_type: str = "m"  # of CMCD
     kbps: float = 0.0  # of the rendition
     due: float | None = None  # when it should have been sent, monotonic seconds; None: now
-    expected: tuple[int, ...] = ()  # statuses that are no failures; a redirect among them is not followed
+    expected: tuple[int, ...] = ()  # statuses that are no failures
     is_held: bool = False  # by the server, until there is news; such a wait is no latency
     policy: LoadPolicy = FRAGMENT
-
-
-class Response(NamedTuple):
-    """A response; `seconds` is the time since the request was sent."""
-
-    url: str  # after redirects
-    status: int
-    headers: Mapping[str, str]
-    body: bytes  # empty for media
-    size: int
-    seconds: float
 
 
 class RateLimit:
@@ -93,9 +76,9 @@ class RateLimit:
 
 @dataclass(slots=True)
 class Requester:
-    """The HTTP client of one viewer; `state_of` gives what they report with a request."""
+    """The requests of one viewer; `state_of` gives what they report with each."""
 
-    session: aiohttp.ClientSession
+    client: Client
     counters: Counts
     limit: RateLimit | None
     state_of: Callable[[Request], PlayerState]
@@ -119,7 +102,7 @@ class Requester:
         due = sent if was_held or request.due is None else request.due
         counters.counts["requests"] += 1
         try:
-            response = await self._fetch(request, sent)
+            response = await self._fetch(request)
         except asyncio.CancelledError:
             counters.counts["abandoned"] += 1
             raise
@@ -160,56 +143,38 @@ class Requester:
             kind = request.kind if request.kind in KINDS else "segment"
             self.counters.on_response(kind, time.monotonic() - due)
 
-    async def _fetch(self, request: Request, sent: float) -> Response:
-        url, headers = self._url_and_headers(request)
-        follow = not any(300 <= status < 400 for status in request.expected)
-        policy = self.policy or request.policy
-        loop = asyncio.get_running_loop()
-        began = loop.time()
-        limit_s = min(policy.first_byte_s, policy.load_s)
-        needs_timer = limit_s < (self.session.timeout.total or math.inf)  # else the client's own comes first
-
-        def extend_timeout() -> None:
-            until = min(began + policy.load_s, loop.time() + policy.silence_s)
-            if needs_timer and until != timeout.when() and not timeout.expired():
-                timeout.reschedule(until)
-
-        try:
-            async with (
-                asyncio.timeout_at(began + limit_s if needs_timer else None) as timeout,
-                self.session.get(url, headers=headers, allow_redirects=follow) as response,
-            ):
-                extend_timeout()
-                self.counters.on_served(host := response.url.host_port_subcomponent or "")
-                self.counters.counts["redirects"] += len(response.history) + ("Location" in response.headers)
-                await self._check(request, response)
-                body, size = await self._read(request, response, extend_timeout)
-        except TimeoutError:
-            raise RequestError(request, "timeout") from None
-        except aiohttp.ClientConnectorCertificateError as error:
-            raise RequestError(request, "certificate", str(error.certificate_error)) from None
-        except aiohttp.ClientConnectorError as error:
-            problem = EXHAUSTED if error.errno in _EXHAUSTED_ERRORS else "unreachable"
-            raise RequestError(request, problem, f"{error.host}:{error.port}: {error.strerror}") from None
-        except aiohttp.TooManyRedirects:
-            raise RequestError(request, "too many redirects") from None
-        except (aiohttp.ClientError, OSError, ValueError) as error:
-            raise RequestError(request, "connection", type(error).__name__) from None
-        if request.kind == "playlist" or _CMSD in response.headers:
-            self.cap_kbps = _read_cap_kbps(response.headers)
+    async def _fetch(self, request: Request) -> Response:
+        response = await self.client.get(
+            *self._url_and_headers(request),
+            self.policy or request.policy,
+            byte_range=request.resource.byte_range,
+            is_media=request.kind in ("segment", "init"),
+            follows_redirects=request.kind != "route",
+            on_bytes=self._count_bytes,
+        )
+        if not response.status:
+            raise RequestError(request, response.problem, response.detail)
+        headers = response.headers
+        self.counters.on_served(host := response.host)
+        self.counters.counts["redirects"] += response.redirects + ("Location" in headers)
+        self._check(request, response)
+        if request.kind == "playlist" or _CMSD in headers:
+            self.cap_kbps = _read_cap_kbps(headers)
         if request.kind in ("playlist", "segment"):
             self.host = host
-        final_url = without_cmcd(str(response.url)) if response.history else request.resource.url
-        if response.history and self.stays and request.kind == "playlist":
+        final_url = without_cmcd(response.url) if response.redirects else request.resource.url
+        if response.redirects and self.stays and request.kind == "playlist":
             self.moved = _moved_prefix(request.resource.url, final_url)
             final_url = request.resource.url
-        return Response(final_url, response.status, response.headers, body, size, time.monotonic() - sent)
+        return response if final_url == response.url else response._replace(url=final_url)
 
-    def _url_and_headers(self, request: Request) -> tuple[URL, dict[str, str]]:
-        url, byte_range = request.resource
+    def _count_bytes(self, size: int) -> None:
+        self.counters.counts["bytes"] += size
+
+    def _url_and_headers(self, request: Request) -> tuple[str, list[str]]:
+        url = request.resource.url
         if self.moved and url.startswith((f"{self.moved[0]}/", f"{self.moved[0]}?")):
             url = self.moved[1] + url.removeprefix(self.moved[0])
-        headers = {"Range": f"bytes={byte_range}", "Accept-Encoding": "identity"} if byte_range else {}
         if self.query:
             present = [parameter.partition("=")[0] for parameter in url.partition("?")[2].split("&")]
             missing = (
@@ -218,11 +183,9 @@ class Requester:
             url = with_query(url, "&".join(missing))
         if self.cmcd == "query":
             url = with_query(url, cmcd_query(self.state_of(request)))
-        elif self.cmcd == "headers":
-            headers |= cmcd_headers(self.state_of(request))
-        return URL(url, encoded=True), headers
+        return url, cmcd_headers(self.state_of(request)) if self.cmcd == "headers" else []
 
-    async def _check(self, request: Request, response: aiohttp.ClientResponse) -> None:
+    def _check(self, request: Request, response: Response) -> None:
         """Raise an error unless a player could use the response."""
         status = response.status
         if status in request.expected:
@@ -231,31 +194,16 @@ class Requester:
             raise CappedError(request.kbps)
         if status == 200 and request.resource.byte_range:
             raise RequestError(request, "range ignored")
+        content_type = response.headers.get("Content-Type", "").lower()
         if status not in (200, 206):
-            is_text = response.content_type == "text/plain"
-            excerpt = await response.content.read(_EXCERPT_BYTES) if is_text else b""
+            excerpt = response.body[:_EXCERPT_BYTES] if content_type.startswith("text/plain") else b""
             raise RequestError(request, f"status {status}", excerpt.decode(errors="replace").strip())
-        if request.kind == "segment" and response.content_type == "text/html":
+        if request.kind == "segment" and content_type.startswith("text/html"):
             raise RequestError(request, "is a web page")
         if request.kind not in ("route", "steering") and (result := cache_result(response.headers)):
             self.counters.counts[f"cache_{result}"] += 1
-
-    async def _read(
-        self, request: Request, response: aiohttp.ClientResponse, on_piece: Callable[[], None]
-    ) -> tuple[bytes, int]:
-        pieces = []
-        size = 0
-        async for piece in response.content.iter_any():
-            on_piece()
-            size += len(piece)
-            self.counters.counts["bytes"] += len(piece)
-            if request.kind not in ("segment", "init"):
-                if size > _BODY_MAX_BYTES:
-                    raise RequestError(request, "too large")
-                pieces.append(piece)
-        if not size and response.status not in request.expected:
-            raise RequestError(request, "empty")
-        return b"".join(pieces), size
+        if response.problem or not response.size:
+            raise RequestError(request, response.problem or "empty", response.detail)
 
 
 def _read_cap_kbps(headers: Mapping[str, str]) -> int | None:
@@ -282,6 +230,11 @@ def without_cmcd(url: str) -> str:
     return with_query(
         path, "&".join(parameter for parameter in query.split("&") if not parameter.startswith("CMCD="))
     )
+
+
+def on_tick(at: float) -> float:
+    """The nearest time at which other viewers act too. Together they need less processor time than one by one."""
+    return _TICK_S * round(at / _TICK_S)
 
 
 async def sleep_until(at: float) -> None:

@@ -10,9 +10,10 @@ import orjson
 from yarl import URL
 
 from edge.player.abr import Throughput
+from edge.player.client import Response
 from edge.player.load_policy import STEERING_MANIFEST
 from edge.player.penalties import Penalties
-from edge.player.requester import Request, Requester, Response, sleep_until, with_query
+from edge.player.requester import Request, Requester, sleep_until, with_query
 from edge.player.stream import Pathway, PlaybackError, Presentation, Rendition, Resource, resolve_url
 
 _TTL_S = 300.0  # default

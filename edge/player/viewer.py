@@ -6,15 +6,14 @@ import random
 import time
 from collections import deque
 from collections.abc import Callable, Iterator
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass
 from urllib.parse import quote, urlsplit
-
-import aiohttp
 
 from edge.net.tasks import cancel_and_wait
 from edge.player.abr import Adaptation
 from edge.player.access import Ticket
+from edge.player.client import Client, Response
 from edge.player.cmcd import PlayerState
 from edge.player.counts import Counts
 from edge.player.dash import DashStream
@@ -29,7 +28,7 @@ from edge.player.requester import (
     Request,
     Requester,
     RequestError,
-    Response,
+    on_tick,
     sleep_until,
     without_cmcd,
 )
@@ -71,7 +70,8 @@ class ViewerProfile:
     is_patient: bool = True  # False: any error is fatal
     stays: bool = False  # whether the redirect of a playlist holds for all later requests, unlike in hls.js
     route_policy: LoadPolicy = MANIFEST
-    client: aiohttp.ClientSession | None = None  # shared with others, for `play`; None: one of their own
+    manifest_policy: LoadPolicy = MANIFEST
+    client: Client | None = None  # None: a new one for each session
     player: str = "hls.js"  # one of `PLAYERS`
 
     @property
@@ -103,12 +103,12 @@ class Viewer:
         self._profile = profile
         self._counters = counters
         self._due = due
-        session = profile.client or profile.ticket.create_client(profile.urls)
+        client = profile.client or profile.ticket.create_client(profile.urls)
         self._requester = Requester(
-            session, counters, limit, self._state_of, profile.ticket.access.cmcd, profile.rules.policy
+            client, counters, limit, self._state_of, profile.ticket.access.cmcd, profile.rules.policy
         )
         self._rng = rng
-        self._session_id = f"{rng.getrandbits(64):016x}"
+        self._session_id = f"{profile.ticket.access.run}{rng.getrandbits(64):016x}"
         self._adaptation = Adaptation(profile.screen)
         self._needs: deque[Resource] = deque(maxlen=_NEEDS_KEPT)
         self._stalls_reported = 0
@@ -141,8 +141,9 @@ class Viewer:
         """Watch until a time, monotonic seconds. After the last fatal error, the rest of that time is a stall."""
         self._counters.counts["sessions"] += 1
         try:
-            async with self._requester.session, asyncio.timeout(until - time.monotonic()):
-                await self._watch(until)
+            with closing(self._requester.client):
+                async with asyncio.timeout(until - time.monotonic()):
+                    await self._watch(until)
             await sleep_until(until)
         except TimeoutError:
             pass  # the session is over
@@ -151,7 +152,7 @@ class Viewer:
 
     async def try_out(self) -> None:
         """Watch at the first URL until this is cancelled; errors are as for `play`."""
-        async with self._requester.session:
+        with closing(self._requester.client):
             await self.play(self._profile.urls[0], None)
 
     async def _watch(self, until: float) -> None:
@@ -237,7 +238,9 @@ class Viewer:
         if profile.route:
             url = await self._route(url, due)
             due = None
-        response = await self._send_first(Request(Resource(url), "playlist", due=due))
+        response = await self._send_first(
+            Request(Resource(url), "playlist", due=due, policy=profile.manifest_policy)
+        )
         form = format_of(response.body)
         if form in HLS:
             return open_hls(requester, response)
@@ -253,23 +256,24 @@ class Viewer:
         target = f"{parts.path}?{parts.query}" if parts.query else parts.path
         route = f"{parts.scheme}://{parts.netloc}/v1/route?path={quote(target, safe='/')}"
         route += f"&zone={quote(city, safe='')}" if city else ""
-        response = await self._send_first(Request(Resource(route), "route", due=due, expected=(_FOUND,)))
+        response = await self._send_first(
+            Request(Resource(route), "route", due=due, expected=(_FOUND,), policy=self._profile.route_policy)
+        )
         if response.status != _FOUND or "Location" not in response.headers:
             raise PlaybackError("route without a redirect")
         return without_cmcd(resolve_url(url, response.headers["Location"]))
 
     async def _send_first(self, request: Request) -> Response:
         send = self._requester.send_with_retries if self._profile.is_patient else self._requester.send
-        return await send(
-            request._replace(policy=self._profile.route_policy if request.kind == "route" else MANIFEST)
-        )
+        return await send(request)
 
     async def _follow(self, source: _Source, track: TrackPosition) -> None:
         """Fetch the segments of a track one after another."""
         assert self.playback
         other = next((candidate for candidate in self.tracks if candidate is not track), None)
         while True:
-            await asyncio.sleep(max(0.0, self.playback.ahead_s(track.kind, time.monotonic()) - _BUFFER_MAX_S))
+            if (excess_s := self.playback.ahead_s(track.kind, time.monotonic()) - _BUFFER_MAX_S) > 0:
+                await asyncio.sleep(excess_s)
             try:
                 segment = await source.stream.next_segment(track, lambda: self._choose(source, track), other)
             except PlaybackError as error:
@@ -295,7 +299,7 @@ class Viewer:
     async def _refresh(self, source: _Source, track: TrackPosition) -> None:
         """Go on reloading the playlist while a segment takes long. Its errors reveal a lost server sooner."""
         while True:
-            await asyncio.sleep(track.target_s)
+            await sleep_until(on_tick(time.monotonic() + track.target_s))
             while track.waits_since and time.monotonic() - track.waits_since >= track.target_s:
                 try:
                     await source.stream.refresh(track)
@@ -380,6 +384,7 @@ class Viewer:
 
     async def _fetch(self, track: TrackPosition, segment: Segment) -> bool:
         if segment.resource is None:
+            await asyncio.sleep(0)  # a stream of gaps must not keep other viewers waiting
             return True
         expected = (_NOT_FOUND,) if segment.may_be_late else ()
         request = Request(segment.resource, "segment", track.kind, segment.kbps, expected=expected)

@@ -9,9 +9,9 @@ from datetime import UTC, datetime
 
 import pytest
 
+from edge.player.client import Response
 from edge.player.dash import DashStream
 from edge.player.hls import open_hls
-from edge.player.requester import Response
 from edge.player.stream import PlaybackError, TrackPosition
 
 MAIN = b"""#EXTM3U

@@ -1,6 +1,7 @@
 """Requests on real sockets: latencies count from when a request was due, and the rate has a maximum."""
 
 import time
+from contextlib import closing
 
 import pytest
 from aiohttp import web
@@ -36,8 +37,8 @@ async def url():
 @pytest.fixture
 async def requester():
     counters = Counters(time.monotonic() - 7.5)
-    async with Ticket(Access(), 0).create_client(()) as session:
-        yield Requester(session, counters, RateLimit(100, counters), lambda _: PlayerState("a", "m"))
+    with closing(Ticket(Access(), 0).create_client(())) as client:
+        yield Requester(client, counters, RateLimit(100, counters), lambda _: PlayerState("a", "m"))
 
 
 async def test_latency_counts_from_when_the_request_was_due(url, requester):

@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.nightly, pytest.mark.speed, pytest.mark.timeout(1200),
 
 
 def play(folder, *incidents):
-    flags = [f"--out={folder}", *(f"--only={name}" for name in incidents)]
+    flags = [f"--out={folder}", "--crowd=20", *(f"--only={name}" for name in incidents)]
     command = [sys.executable, "-m", "loadtest", "match", "4", *flags]
     before = set(Path("/sys/fs/cgroup").rglob("edge-match-*"))
     done = subprocess.run(command, check=False)

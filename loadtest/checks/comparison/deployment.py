@@ -31,7 +31,6 @@ from loadtest.checks.comparison.edge_settings import (
     install_nodes,
     settings_file,
 )
-from loadtest.checks.comparison.http2 import proxy_config
 from loadtest.checks.comparison.paths.plan import BADLY_PEERED, HOST
 from loadtest.checks.comparison.plain_cache import plain_cache_config
 from loadtest.checks.comparison.scenarios import Trouble
@@ -142,16 +141,9 @@ class Deployment:
         prefix = self.network.command_prefix(host, "TERM")  # after KILL, the workers of nginx would go on
         self._programs.append((host, self._stack.enter_context(Program(*prefix, *command, log=log)), log))
 
-    def connect_viewers(self, zone: Zone, *, http1: bool) -> Access:
-        """How the viewers of a zone reach the load balancers. For HTTP/2, this starts their proxy."""
-        if http1:
-            return Access(ca_file=str(self.certificate))
-        path = self._folder / f"{zone.name}.sock"
-        config = proxy_config(path)
-        file = self._write(f"{zone.viewers.name}.haproxy.cfg", config)
-        self.start(zone.viewers, "haproxy", _HAPROXY, "-db", "-f", file)
-        self.wait_until(path.exists, "the viewers' proxy")
-        return Access(proxy_socket=str(path))
+    def access(self, *, http1: bool) -> Access:
+        """How viewers reach the load balancers."""
+        return Access(ca_file=str(self.certificate), http2=not http1)
 
     def wait_until(self, condition: Callable[[], bool], what: str) -> None:
         """Raises ConfigError if a program has ended, or after two minutes."""

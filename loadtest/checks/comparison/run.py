@@ -176,7 +176,7 @@ class StartedRun:
             url=zone_url(zone),
             backups=tuple(map(zone_url, other_zones(zone))) if trouble.has_backups else (),
             path=self.deployment.prefix + STREAM_PATH,
-            access=self.deployment.connect_viewers(zone, http1=self._parameters.http1),
+            access=self.deployment.access(http1=self._parameters.http1),
             network=zone.network.address,
             before=before,
             after=after,
@@ -248,7 +248,7 @@ class StartedPathRun(StartedRun):
         media3 = self.deployment.trouble.media3(parameters)
         plan = Plan(
             path=self.deployment.prefix + STREAM_PATH,
-            access=replace(self.deployment.connect_viewers(TROUBLED, http1=parameters.http1), cmcd="off"),
+            access=replace(self.deployment.access(http1=parameters.http1), cmcd="off"),
             fault=self._fault,
             sessions=list(plan_sessions(self._seconds_max, parameters.session_s, media3, self._run.seed)),
             seconds_max=self._seconds_max,

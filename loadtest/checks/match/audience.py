@@ -1,61 +1,49 @@
-"""Simulated viewers, whose number follows the curve of a final."""
+"""Who watches: distant viewers, whose number follows the curve of a final, and a crowd without delay."""
 
 import asyncio
 import itertools
 import random
+import subprocess
+import sys
 import time
+from collections import Counter
 from dataclasses import dataclass
-from pathlib import Path
 
-from edge.player.access import Access, Ticket
-from edge.player.counts import Counts
-from edge.player.viewer import PLAYERS, Viewer, ViewerProfile
+import msgspec
+
+from edge.player.access import Access
+from edge.player.viewer import PLAYERS
+from loadtest.checks.comparison.processors import busiest_share, read_ticks
+from loadtest.checks.match import viewers
 from loadtest.checks.match.deployment import Deployment
 from loadtest.checks.match.record import Record
 from loadtest.checks.match.topology import CITIES, STREAM_URL, City
+from loadtest.checks.match.viewers import Arrival, Departure, News
 from loadtest.load.scenario.curve import ViewerCurve
 from loadtest.load.scenario.load import load
 
+CROWD_MAX = 4000  # the cities have no more addresses
+BUSY_SHARE = 0.7  # of the processors, up to which the crowd grows; faults and procedures need the rest
 _CURVE = "world-cup-final"
 _VIEWERS_MIN = 8  # so that each fault meets both players in both cities
 _SESSION_S = (120, 900)
-_TICK_S = 0.25  # in which at most one viewer comes or leaves
-_LOGIN_EVERY_S = 1.0
-_SLOW_S = 1.5  # requests that take longer are logged
+_TICK_S = 0.25
+_CROWD_A_TICK = 4  # at most so many come at once, and one distant viewer
+_CROWD_FIRST = 100
+_CLIMB_S = 10.0  # in which a viewer reaches the highest bitrate
+_MEASURED_S = 6.0
+_LOGIN_ALL_S = 40.0
 _SCREENS = 3
-
-
-class _SessionCounts(Counts):
-    def __init__(self, record: Record, log: Path, name: str) -> None:
-        super().__init__()
-        self._record = record
-        self._log = log
-        self._name = name
-
-    def on_failure(self, reason: str, due: float) -> None:
-        self._record.period.failed_requests[reason] += 1
-        self.log(f"{reason} after {time.monotonic() - due:.1f} s")
-
-    def on_response(self, kind: str, seconds: float) -> None:
-        if seconds > _SLOW_S:
-            self.log(f"{kind} took {seconds:.1f} s")
-
-    def log(self, text: str) -> None:
-        with self._log.open("a") as file:
-            file.write(f"{time.strftime('%X')} {self._name}: {text}\n")
+_LINE_MAX_BYTES = 2**24
 
 
 @dataclass(slots=True)
 class _Session:
-    viewer: Viewer
-    counts: _SessionCounts
-    task: asyncio.Task[None]
     city: City
     player: str
+    is_in_crowd: bool
     is_excused: bool
-    seen_at: float = 0.0  # while it played
-    stalls: int = 0
-    stalled_s: float = 0.0
+    host: str = ""  # from which it plays
 
 
 class Audience:
@@ -63,96 +51,153 @@ class Audience:
 
     def __init__(self, deployment: Deployment, record: Record, rng: random.Random) -> None:
         self.signer = deployment.keys / "signer.json"
+        self.crowd = 0
         self.sessions = 0
-        self.watched_s = 0.0
         self._deployment = deployment
         self._record = record
         self._rng = rng
-        self._watching: list[_Session] = []
+        self._watching: dict[int, _Session] = {}
+        self._commands: dict[str, asyncio.StreamWriter] = {}  # by city
         self._excused_city: tuple[City | None, float] = (None, 0.0)  # and until when its new viewers are
 
     @property
     def share_away(self) -> float:
         """The share of the viewers whom the other city's zone serves."""
         names = [city.zone_name for city in CITIES]
-        away = [
-            session
-            for session in self._watching
-            if session.viewer.host in names and session.viewer.host != session.city.zone_name
-        ]
-        return len(away) / max(1, len(self._watching))
+        sessions = self._watching.values()
+        away = sum(session.host in names and session.host != session.city.zone_name for session in sessions)
+        return away / max(1, len(sessions))
 
     def hosts_of(self, city: City) -> set[str]:
         """From where the viewers of a city play."""
-        return {session.viewer.host for session in self._watching if session.city == city}
+        return {session.host for session in self._watching.values() if session.city == city}
 
     def excuse(self, city: City, for_s: float) -> None:
         """Accept trouble of the viewers who are at a city's zone now, and of those who come from there for a time."""
         self._excused_city = (city, time.monotonic() + for_s)
-        for session in self._watching:
-            session.is_excused |= city == session.city or city.zone_name == session.viewer.host
+        for session in self._watching.values():
+            session.is_excused |= city == session.city or city.zone_name == session.host
 
     async def watch(self, peak: int, length_s: float) -> None:
         """Run until this is cancelled; the final takes `length_s`."""
         scenario = load(_CURVE)
         curve = ViewerCurve(scenario)
         async with asyncio.TaskGroup() as group:
+            for city in CITIES:
+                group.create_task(self._run_players(city))
+            while len(self._commands) < len(CITIES):  # noqa: ASYNC110  (once)
+                await asyncio.sleep(_TICK_S)
             while True:
                 share = curve.viewers(scenario.for_s * self._record.now_s / length_s) / scenario.audience.peak
-                wanted = max(_VIEWERS_MIN, round(share * peak))
-                self._watching = [session for session in self._watching if not session.task.done()]
-                for session in self._watching:
-                    self._observe(session)
-                if len(self._watching) < wanted:
-                    self._watching.append(self._arrive(group))
-                elif len(self._watching) > wanted:
-                    self._rng.choice(self._watching).task.cancel()
+                self._approach(max(_VIEWERS_MIN, round(share * peak)), 1, is_in_crowd=False)
+                self._approach(self.crowd, _CROWD_A_TICK, is_in_crowd=True)
                 await asyncio.sleep(_TICK_S)
+
+    async def gather_crowd(self, wanted: int | None) -> None:
+        """Let so many come. None: as many as keep the processors busy for `BUSY_SHARE` of the time."""
+        if wanted is not None:
+            await self._busy_share_with(wanted)
+            return
+        without = await self._busy_share_with(0)
+        crowd = _CROWD_FIRST
+        while (busy := await self._busy_share_with(crowd)) < BUSY_SHARE and crowd < CROWD_MAX:
+            factor = (BUSY_SHARE - without) / max(0.01, busy - without)
+            crowd = min(CROWD_MAX, round(crowd * min(4.0, max(1.1, factor))))
 
     async def log_in_again(self) -> None:
         """End the present sessions one by one, as when their tokens expire. New ones take their place."""
-        for session in list(self._watching):
-            session.task.cancel()
-            await asyncio.sleep(_LOGIN_EVERY_S)
+        numbers = list(self._watching)
+        for number in numbers:
+            self._leave(number)
+            await asyncio.sleep(min(1.0, _LOGIN_ALL_S / len(numbers)))
 
-    def _arrive(self, group: asyncio.TaskGroup) -> _Session:
-        present = [(session.city, session.player) for session in self._watching]
-        city, player = min(itertools.product(CITIES, PLAYERS), key=present.count)
+    async def _busy_share_with(self, crowd: int) -> float:
+        arrive_s = (crowd - self.crowd) / _CROWD_A_TICK * _TICK_S
+        self.crowd = crowd
+        await asyncio.sleep(arrive_s + _CLIMB_S)
+        before = read_ticks()
+        await asyncio.sleep(_MEASURED_S)
+        busy = busiest_share([before, read_ticks()])
+        self._record.add_note(f"with a crowd of {crowd}, the cores are {busy:.0%} busy")
+        return busy
+
+    def _approach(self, wanted: int, step: int, *, is_in_crowd: bool) -> None:
+        present = {
+            number: session
+            for number, session in self._watching.items()
+            if session.is_in_crowd == is_in_crowd
+        }
+        if len(present) > wanted:
+            self._leave(self._rng.choice(list(present)))
+        elif len(present) < wanted:
+            kinds = Counter((session.city.name, session.player) for session in present.values())
+            for _ in range(min(step, wanted - len(present))):
+                city, player = min(
+                    itertools.product(CITIES, PLAYERS), key=lambda kind: kinds[kind[0].name, kind[1]]
+                )
+                kinds[city.name, player] += 1
+                self._arrive(city, player, is_in_crowd=is_in_crowd)
+
+    def _arrive(self, city: City, player: str, *, is_in_crowd: bool) -> None:
         self.sessions += 1
-        access = Access(
-            key_file=str(self.signer),
-            proxy_socket=str(self._deployment.proxy_socket(city)),
-            cmcd="query" if self._rng.random() < 0.5 else "off",
+        network = city.crowd_network if is_in_crowd else city.distant_network
+        arrival = Arrival(
+            number=self.sessions,
+            url=STREAM_URL,
+            access=Access(
+                key_file=str(self.signer),
+                ca_file=str(self._deployment.authority),
+                cmcd="query" if self._rng.random() < 0.5 else "off",
+                http2=True,
+            ),
+            address=str(network[2 + self.sessions % (network.num_addresses - 3)]),
+            screen=(_SCREENS - 1 if is_in_crowd else self._rng.randrange(_SCREENS), _SCREENS),
+            language=self._rng.randrange(2),
+            player=player,
+            seconds=self._rng.uniform(*_SESSION_S),
         )
-        address = city.network[2 + self.sessions % (city.network.num_addresses - 3)]
-        ticket = Ticket(access, self.sessions, address=str(address))
-        screen = (self._rng.randrange(_SCREENS), _SCREENS)
-        profile = ViewerProfile(
-            (STREAM_URL,), ticket, screen=screen, language=self._rng.randrange(2), player=player
-        )
-        counts = _SessionCounts(self._record, self._deployment.out / "viewers.log", f"{address} {player}")
-        now = time.monotonic()
-        viewer = Viewer(profile, counts, None, random.Random(self._rng.random()), now)
-        task = group.create_task(viewer.watch(now + self._rng.uniform(*_SESSION_S)))
         excused, until = self._excused_city
-        return _Session(viewer, counts, task, city, player, city == excused and now < until)
+        is_excused = city == excused and time.monotonic() < until
+        self._watching[self.sessions] = _Session(city, player, is_in_crowd, is_excused)
+        self._commands[city.name].write(msgspec.json.encode(arrival) + b"\n")
 
-    def _observe(self, session: _Session) -> None:
-        now = time.monotonic()
-        states = set(session.viewer.states(now))
-        if session.counts.counts["gave_up"] or "not_started" in states:
-            self._add_problem(session, "has a fatal error" if "viewers" in states else "does not start")
-            session.task.cancel()
-        if (playback := session.viewer.playback) and "viewers" in states:
-            self.watched_s += now - (session.seen_at or now)
-            session.seen_at = now
-            self._record.period.stalled_s += playback.stalled_s(now) - session.stalled_s
-            session.stalled_s = playback.stalled_s(now)
-            if playback.stalls > session.stalls:
-                session.stalls = playback.stalls
-                self._add_problem(session, "stalls")
+    def _leave(self, number: int) -> None:
+        if session := self._watching.pop(number, None):
+            self._commands[session.city.name].write(msgspec.json.encode(Departure(number)) + b"\n")
 
-    def _add_problem(self, session: _Session, text: str) -> None:
-        session.counts.log(f"{text} at {session.viewer.host}, after {session.viewer.segments} segments")
-        note = self._record.add_note if session.is_excused else self._record.add_problem
-        note(f"simulated {session.player} in {session.city.name} {text}")
+    async def _run_players(self, city: City) -> None:
+        with (self._deployment.out / "viewers.log").open("ab") as log:
+            process = await asyncio.create_subprocess_exec(
+                *self._deployment.network.command_prefix(city.viewers),
+                *(sys.executable, "-m", viewers.__name__),
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=log,
+                limit=_LINE_MAX_BYTES,
+                start_new_session=True,
+            )
+        assert process.stdin
+        assert process.stdout
+        self._commands[city.name] = process.stdin
+        try:
+            async for line in process.stdout:
+                self._on_news(city, msgspec.json.decode(line, type=News))
+            self._record.add_problem(f"the players of {city.name} have crashed; see viewers.log")
+        finally:
+            if process.returncode is None:
+                process.kill()
+            await process.wait()
+
+    def _on_news(self, city: City, news: News) -> None:
+        record = self._record
+        record.note_players(city.name, news)
+        for number, host in news.hosts.items():
+            if session := self._watching.get(number):
+                session.host = host
+        for number, text in news.problems:
+            if session := self._watching.get(number):
+                note = record.add_note if session.is_excused else record.add_problem
+                kind = "in the crowd of" if session.is_in_crowd else "in"
+                note(f"simulated {session.player} {kind} {city.name} {text}")
+        for number in news.ended:
+            self._watching.pop(number, None)

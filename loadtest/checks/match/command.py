@@ -17,6 +17,7 @@ from rich.text import Text
 from edge.cli.service import run_service
 from edge.model import ConfigError
 from loadtest.checks.comparison import deployment
+from loadtest.checks.match.audience import BUSY_SHARE, CROWD_MAX
 from loadtest.checks.match.browser import CHROMIUM, HLS_JS
 from loadtest.checks.match.commands import StepError
 from loadtest.checks.match.incidents import INCIDENTS
@@ -31,7 +32,12 @@ PROGRAMS = (*deployment.PROGRAMS, CHROMIUM, "git", "prometheus", "ss", "systemd-
 @click.command("match", context_settings={"show_default": True})
 @click.argument("minutes", type=click.FloatRange(2, 1440), default=90.0)
 @click.option("--seed", type=click.IntRange(0), default=1, help="Chooses the incidents and the viewers.")
-@click.option("--viewers", type=click.IntRange(8, 500), default=24, help="At the peak.")
+@click.option("--viewers", type=click.IntRange(8, 500), default=24, help="With delay, at the peak.")
+@click.option(
+    "--crowd",
+    type=click.IntRange(0, CROWD_MAX),
+    help=f"Viewers at 2 Mb/s without delay. Default: as many as keep the cores {BUSY_SHARE:.0%} busy.",
+)
 @click.option(
     "--only", type=click.Choice(list(INCIDENTS)), multiple=True, help="Run these incidents, and end."
 )
@@ -41,13 +47,17 @@ PROGRAMS = (*deployment.PROGRAMS, CHROMIUM, "git", "prometheus", "ss", "systemd-
     default=Path("build/match"),
     help="Gets a folder for each run.",
 )
-def match_command(minutes: float, seed: int, viewers: int, only: tuple[str, ...], out: Path) -> None:
+def match_command(
+    *, minutes: float, seed: int, viewers: int, crowd: int | None, only: tuple[str, ...], out: Path
+) -> None:
     """Rehearse a final of MINUTES, with faults and procedures. The exit code is 1 if anything went wrong."""
     _check_machine()
     folder = out.resolve() / f"{time.strftime('%Y%m%d-%H%M%S')}-seed-{seed}"
     folder.mkdir(parents=True)
     try:
-        result = run_service(partial(play_match, Setting(60 * minutes, seed, viewers, only, folder), _say))
+        result = run_service(
+            partial(play_match, Setting(60 * minutes, seed, viewers, crowd, only, folder), _say)
+        )
     except StepError as error:
         raise ConfigError("match", str(error), f"see the logs in {folder}") from None
     figures = result._asdict() | {"memory": [verdict.to_json() for verdict in result.memory]}
@@ -94,6 +104,11 @@ def _print_result(result: Result) -> None:
         f"{result.sessions} simulated sessions watched for {result.watched_s / 60:.0f} minutes in all, "
         f"and hls.js in Chromium for {result.browser_s / 60:.0f}."
     )
+    click.echo(
+        f"With a crowd of {result.crowd}, {result.mean_viewers:.0f} viewers got {result.gbps:.2f} Gb/s on average."
+    )
+    parts = ", ".join(f"{part} {cores:.2f}" for part, cores in result.cores.items())
+    click.echo(f"They kept {sum(result.cores.values()):.2f} cores busy: {parts}.")
     for verdict in result.memory:
         rise = f"{verdict.rise_bytes_h / 1e6:+.1f} MB and {verdict.rise_files_h:+.0f} open files an hour"
         trend = rise if verdict.judged else "it did not run long enough for a trend"

@@ -1,6 +1,7 @@
 """The cluster, set up as the manual says, and its origins, resolvers and Prometheus."""
 
 import asyncio
+import json
 import shutil
 import sys
 import tempfile
@@ -12,11 +13,11 @@ from pathlib import Path
 import aiohttp
 
 from edge.cli.service import until_stopped
+from edge.demo.origin.media import SHIPPED
 from edge.demo.processes import edge_command
 from edge.hosts.node_settings import ADMIN_PORT
 from edge.http_client import create_client
-from loadtest.checks.comparison.certificate import write_certificate
-from loadtest.checks.comparison.http2 import proxy_config
+from loadtest.checks.comparison.certificate import Authority, write_certificate
 from loadtest.checks.match.commands import StepError, retry, run
 from loadtest.checks.match.machine import SHARED, Machine
 from loadtest.checks.match.topology import (
@@ -39,6 +40,7 @@ from loadtest.load.nodes.program import Program
 
 _EDGE = (sys.executable, "-m", "edge")
 _NAMES = (CLUSTER.domain, *(city.zone_name for city in CITIES))
+_TOP_VIDEO_KBPS = 1960  # 2 Mb/s with audio
 _REQUEST = aiohttp.ClientTimeout(total=3)
 # As in the comparison: few large packets take less processor time in the delay lines.
 _BATCH = "sysctl --quiet --ignore net.ipv4.tcp_min_tso_segs=24 net.ipv4.tcp_tso_rtt_log=16"
@@ -88,6 +90,8 @@ class Deployment:
             host: Machine(host, network, folder, out / f"{host.name}.log")
             for host in (*NODES, *BALANCERS, SPARE)
         }
+        self._authority = Authority()
+        self.authority = self._authority.write(folder / "authority.crt")  # which viewers trust
         self._stack = stack
         for machine in self.machines.values():
             stack.callback(machine.destroy)
@@ -97,8 +101,9 @@ class Deployment:
         lay_cables(self.network)
         for host in (*ORIGINS, *self.machines):
             await run(*self.network.command_prefix(host), "sh", "-ec", _BATCH)
+        media = _write_media(self.folder / "media")
         for host in ORIGINS:
-            self.start(host, "edge", *edge_command("origin", f"--bind={host.address}:80"))
+            self.start(host, "edge", *edge_command("origin", f"--bind={host.address}:80", f"--media={media}"))
         shutil.copy(DESCRIPTION, self.description)
         self.issue_certificate()
         await asyncio.gather(build_wheels(self.folder), self.init())
@@ -109,11 +114,11 @@ class Deployment:
         self.start(MONITOR, "prometheus", "prometheus", config, f"--storage.tsdb.path={self.out}/prometheus")
         self.network.use_resolver(MONITOR._replace(address="127.0.0.1"))
         for city in CITIES:
-            await self._connect_viewers(city)
+            await self._start_resolver(city)
 
     def issue_certificate(self) -> Path:
         """Write a new certificate where the description expects it."""
-        return write_certificate(self.folder, _NAMES)
+        return write_certificate(self.folder, _NAMES, self._authority)
 
     async def edge(self, *arguments: str) -> str:
         """Run `edge` in the operator's folder."""
@@ -157,10 +162,6 @@ class Deployment:
         except aiohttp.ClientError, TimeoutError:
             raise StepError(f"{host.name} does not answer {path}") from None
 
-    def proxy_socket(self, city: City) -> Path:
-        """Through which simulated viewers have HTTP/2 and an address in their city."""
-        return self.folder / f"{city.name}.sock"
-
     async def save_journals(self) -> None:
         """Write `HOST.journal` for each host that runs."""
         for host, machine in self.machines.items():
@@ -173,7 +174,7 @@ class Deployment:
         await self.machines[host].provision()
         await self.machines[host].install_wheel(CURRENT)
 
-    async def _connect_viewers(self, city: City) -> None:
+    async def _start_resolver(self, city: City) -> None:
         servers = "".join(f"  stub-addr: {address}\n" for address in CLUSTER.name_servers.values())
         resolver = self.folder / f"{city.name}.unbound"
         resolver.write_text(_RESOLVER.format(domain=CLUSTER.domain) + servers)
@@ -188,9 +189,12 @@ class Deployment:
                     f"https://{name}/v1/ready",
                 )
             )
-        proxy = self.folder / f"{city.name}.haproxy"
-        proxy.write_text(
-            proxy_config(self.proxy_socket(city), _NAMES, [host.address for host in CITIES[0].floating])
-        )
-        self.start(city.viewers, "haproxy", "haproxy3", "-db", "-f", str(proxy))
-        await retry(partial(run, "test", "-S", self.proxy_socket(city)))
+
+
+def _write_media(folder: Path) -> Path:
+    """The media of `edge origin`, with the highest bitrate raised."""
+    shutil.copytree(SHIPPED, folder)
+    listing = json.loads((folder / "tracks.json").read_text("utf-8"))
+    max(listing["tracks"], key=lambda track: track.get("kbps", 0))["kbps"] = _TOP_VIDEO_KBPS
+    (folder / "tracks.json").write_text(json.dumps(listing), "utf-8")
+    return folder

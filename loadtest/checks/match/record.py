@@ -2,12 +2,14 @@
 
 import time
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
 from loadtest.checks.comparison.processors import Ticks, busiest_share
+from loadtest.checks.match.viewers import News
 
 _JUMP_MAX_S = 2.0
+_REPORT_ERROR_MAX = 0.03
 
 
 @dataclass(slots=True)
@@ -18,6 +20,8 @@ class Period:
     at_s: float
     repaired_s: float | None = None  # after its start
     normal_s: float | None = None  # after the repair
+    watched_s: float = 0.0  # by all simulated viewers together
+    received_bytes: int = 0  # by them
     stalled_s: float = 0.0  # of all viewers together
     busy_share: float = 0.0  # of the processors, at most; near 1, viewers may stall without a fault
     stolen_share: float = 0.0  # of the processors by a hypervisor, at most
@@ -33,6 +37,8 @@ class Record:
 
     def __init__(self, say: Callable[[str], None]) -> None:
         self.periods = [Period("the first viewers come", 0.0)]
+        self.peak_viewers = 0  # simulated ones
+        self._viewers: dict[str, int] = {}  # by city
         self._say = say
         self._began = time.monotonic()
         self._wall_offset_s = time.time() - self._began
@@ -53,6 +59,16 @@ class Record:
         self._say(name)
         return self.period
 
+    def note_players(self, city: str, news: News) -> None:
+        """Add what the simulated viewers of a city have counted."""
+        period = self.period
+        period.watched_s += news.watched_s
+        period.received_bytes += news.received_bytes
+        period.stalled_s += news.stalled_s
+        period.failed_requests.update(news.failed_requests)
+        self._viewers[city] = news.watching
+        self.peak_viewers = max(self.peak_viewers, sum(self._viewers.values()))
+
     def note_machine(self, before: Ticks, after: Ticks) -> None:
         """Note what may have harmed viewers in an interval, although the cluster is not to blame."""
         period = self.period
@@ -63,6 +79,17 @@ class Record:
         self._wall_offset_s += jump_s
         if abs(jump_s) > _JUMP_MAX_S:
             self.add_problem(f"this machine was paused, or its clock was set by {jump_s:+.0f} s")
+
+    def compare_with_report(self, total: Mapping[str, float], browser_s: float, *, is_judged: bool) -> None:
+        """Note how far the `total` of `edge report` is from the players' counts. The browser's bytes are unknown."""
+        for name, counted in (
+            ("peak_viewers", self.peak_viewers + 1),
+            ("viewer_minutes", (sum(period.watched_s for period in self.periods) + browser_s) / 60),
+            ("sent_bytes", sum(period.received_bytes for period in self.periods)),
+        ):
+            error = total[name] / max(1, counted) - 1
+            add = self.add_problem if is_judged and abs(error) > _REPORT_ERROR_MAX else self.add_note
+            add(f"the report's {name} is {total[name]:,.0f}, {error:+.1%} from the players' count")
 
     def add_note(self, text: str) -> None:
         """Note something that does not fail the match."""

@@ -1,6 +1,7 @@
 """A match from the installation to the report."""
 
 import asyncio
+import json
 import math
 import random
 from collections.abc import Callable
@@ -12,6 +13,7 @@ from edge.cli.service import until_stopped
 from loadtest.checks.match.audience import Audience
 from loadtest.checks.match.browser import Browser
 from loadtest.checks.match.commands import StepError, retry
+from loadtest.checks.match.costs import Costs
 from loadtest.checks.match.deployment import Deployment, deploy
 from loadtest.checks.match.health import check_normal, observe
 from loadtest.checks.match.incidents import INCIDENTS
@@ -23,7 +25,10 @@ from loadtest.checks.match.topology import NODES
 from loadtest.checks.soak.sampler import SAMPLES_FILE, Sampler
 from loadtest.checks.soak.verdict import Verdict, judge
 
-_FIRST_INCIDENT_S = 20.0
+_SAMPLE_EVERY_S = 5.0
+_REPORT_JUDGED_S = (
+    600.0  # in a shorter match, the few seconds for which nodes count who has left weigh too much
+)
 _LAST_INCIDENT_S = 60.0  # before the end
 
 
@@ -32,7 +37,8 @@ class Setting(NamedTuple):
 
     length_s: float
     seed: int
-    viewers: int  # at the peak
+    viewers: int  # with delay, at the peak
+    crowd: int | None  # None: as many as the machine carries
     only: tuple[str, ...]  # incidents in place of random ones; the match ends with the last
     out: Path
 
@@ -44,6 +50,10 @@ class Result(NamedTuple):
     sessions: int
     watched_s: float
     browser_s: float
+    crowd: int
+    mean_viewers: float  # like the next two, from the first incident on
+    gbps: float
+    cores: dict[str, float]  # by part
     periods: list[Period]
     memory: list[Verdict]
     report: str  # of `edge report`
@@ -69,11 +79,15 @@ async def play_match(setting: Setting, say: Callable[[str], None], stop: asyncio
                 group.create_task(browser.watch()),
                 group.create_task(observe(deployment, record, sampler)),
             ]
+            await until_stopped(stop, audience.gather_crowd(setting.crowd))
+            costs = Costs()
+            tasks.append(group.create_task(_sample(costs)))
             await until_stopped(stop, _run_incidents(setting, deployment, audience, browser, record))
             for task in tasks:
                 task.cancel()
         seconds = record.begin("the end").at_s
-        report = await _report(deployment, record)
+        cores = costs.cores()
+        report = await _report(deployment, record, browser, is_judged=seconds >= _REPORT_JUDGED_S)
     if stop.is_set():
         record.add_problem("the match was interrupted")
     memory = judge(sampler.samples, seconds)
@@ -83,15 +97,32 @@ async def play_match(setting: Setting, say: Callable[[str], None], stop: asyncio
     for journal in sorted(setting.out.glob("*.journal")):
         if count_tracebacks(journal.read_text("utf-8")):
             record.add_problem(f"{journal.name} has a traceback")
+    full = record.periods[1:]
+    full_s = max(1.0, seconds - full[0].at_s)
     return Result(
-        seconds, audience.sessions, audience.watched_s, browser.watched_s, record.periods, memory, report
+        seconds=seconds,
+        sessions=audience.sessions,
+        watched_s=sum(period.watched_s for period in record.periods),
+        browser_s=browser.watched_s,
+        crowd=audience.crowd,
+        mean_viewers=sum(period.watched_s for period in full) / full_s,
+        gbps=sum(8 * period.received_bytes for period in full) / full_s / 1e9,
+        cores=cores,
+        periods=record.periods,
+        memory=memory,
+        report=report,
     )
+
+
+async def _sample(costs: Costs) -> None:
+    while True:
+        await asyncio.sleep(_SAMPLE_EVERY_S)
+        costs.sample()
 
 
 async def _run_incidents(
     setting: Setting, deployment: Deployment, audience: Audience, browser: Browser, record: Record
 ) -> None:
-    await asyncio.sleep(_FIRST_INCIDENT_S)
     for step in plan(setting.seed, setting.only):
         is_needed = setting.only or step.name == "upgrade"  # the release has no `edge report`
         if record.now_s > setting.length_s - _LAST_INCIDENT_S and not is_needed:
@@ -111,12 +142,17 @@ async def _run_incidents(
         await asyncio.sleep(step.pause_s)
 
 
-async def _report(deployment: Deployment, record: Record) -> str:
+async def _report(deployment: Deployment, record: Record, browser: Browser, *, is_judged: bool) -> str:
+    """The text of `edge report`. Its totals must be near those of the players."""
     machine = deployment.machines[NODES[0]]
+    command = f"edge report --since {math.ceil(record.now_s)}s"
     try:
-        text = await machine.run(f"edge report --since {math.ceil(record.now_s)}s --html report.html")
+        answer = await machine.ask(f"{command} -o json")
+        (deployment.out / "edge-report.json").write_text(answer, "utf-8")
+        text = await machine.run(f"{command} --html report.html")
         (deployment.out / "report.html").write_text(await machine.ask("cat report.html"), "utf-8")
     except StepError as error:
         record.add_problem(str(error))
         return ""
+    record.compare_with_report(json.loads(answer)["total"], browser.watched_s, is_judged=is_judged)
     return text

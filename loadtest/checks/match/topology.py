@@ -32,6 +32,16 @@ class City(NamedTuple):
         return (*self.nodes, *self.balancers, *self.floating)
 
     @property
+    def distant_network(self) -> ipaddress.IPv4Network:
+        """The half of the viewers' addresses that has a delay."""
+        return next(self.network.subnets())
+
+    @property
+    def crowd_network(self) -> ipaddress.IPv4Network:
+        """The other half."""
+        return list(self.network.subnets())[1]
+
+    @property
     def zone_name(self) -> str:
         """The host name of the zone address."""
         return f"{self.name}.{CLUSTER.domain}"
@@ -77,6 +87,6 @@ def lay_cables(network: Network) -> None:
     for city in CITIES:
         network.add_addresses(city.viewers, str(city.network))
         set_round_trip(city.servers, ORIGINS, ZONE_RTT_MS)
-        viewers = city.viewers._replace(address=str(city.network))
+        viewers = city.viewers._replace(address=str(city.distant_network))
         for other in CITIES:
             set_round_trip((viewers,), other.servers, VIEWER_RTT_MS + (0 if other == city else ZONE_RTT_MS))

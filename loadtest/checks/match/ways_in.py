@@ -13,7 +13,7 @@ from loadtest.checks.match.scene import Scene
 from loadtest.checks.match.topology import CITIES, City
 
 _SHOWN_S = 10.0
-_CACHED_S = 22.0  # for which the viewers' resolver, and then their proxy, keep an answer of DNS
+_CACHED_S = 22.0  # for which the viewers' resolver, and then their client, keep an answer of DNS
 _COUNTED_S = 6.0
 _VIEWER_BYTES = 100_000  # far more than probes and checks get in that time
 _PAGE = "EdgeZoneAddressDead"

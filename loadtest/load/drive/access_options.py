@@ -10,7 +10,7 @@ from yarl import URL
 
 from edge.model import Address, ConfigError
 from edge.net.text_files import read_text
-from edge.player.access import Access, Ticket, signing_key, tls_context, without_secrets
+from edge.player.access import Access, Ticket, authorities_file, signing_key, without_secrets
 from edge.player.requester import CmcdMode
 
 _NAME = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)  # of a header or cookie (RFC 9110 §5.6.2)
@@ -34,6 +34,9 @@ _OPTIONS = (
         "--connect-to",
         metavar="HOST:PORT",
         help="Send all requests there, in place of the hosts in their URLs.",
+    ),
+    click.option(
+        "--http2", is_flag=True, help="Use HTTP/2 where a server with TLS offers it, as browsers do."
     ),
     click.option(
         "--cmcd",
@@ -61,6 +64,7 @@ def read_access(options: Mapping[str, Any], urls: Sequence[str]) -> Access:
         cookies=tuple(_pair("--cookie", part, "=") for one in options["cookies"] for part in one.split(";")),
         ca_file=options["ca_file"] or "",
         connect_to=Address.parse(options["connect_to"], "--connect-to") if options["connect_to"] else None,
+        http2=options["http2"],
         keep_query=options["keep_query"],
         cmcd=options["cmcd"],
     )
@@ -79,7 +83,7 @@ def read_access(options: Mapping[str, Any], urls: Sequence[str]) -> Access:
         signing_key(access.key_file)
     if access.ca_file:
         try:
-            tls_context(access.ca_file)
+            authorities_file(access.ca_file)
         except OSError as error:
             problem = f"{access.ca_file} cannot be read: {error.strerror}"
             raise ConfigError("--ca-file", problem, "name a PEM file with certificates") from None

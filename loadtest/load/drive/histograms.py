@@ -6,6 +6,7 @@ from hdrh.histogram import HdrHistogram  # type: ignore[import-untyped]
 
 FINE, COARSE = 3, 2  # significant digits
 _MAX_US = 60_000_000
+_WAITING_MAX = 256
 _PERCENTILES = {"p50": 50.0, "p90": 90.0, "p99": 99.0, "p999": 99.9}
 
 
@@ -13,11 +14,24 @@ class Histogram:
     """Counts durations; only histograms with the same number of significant digits can be added."""
 
     def __init__(self, digits: int = FINE) -> None:
-        self._hdr = HdrHistogram(1, _MAX_US, digits)
+        self._counted = HdrHistogram(1, _MAX_US, digits)
+        self._waiting: list[float] = []  # many at once are counted in less time
 
     def record(self, seconds: float) -> None:
         """Count a duration; those above a minute count as a minute."""
-        self._hdr.record_value(min(_MAX_US, max(1, round(seconds * 1e6))))
+        self._waiting.append(seconds)
+        if len(self._waiting) >= _WAITING_MAX:
+            self._count_waiting()
+
+    @property
+    def _hdr(self) -> HdrHistogram:
+        self._count_waiting()
+        return self._counted
+
+    def _count_waiting(self) -> None:
+        for seconds in self._waiting:
+            self._counted.record_value(min(_MAX_US, max(1, round(seconds * 1e6))))
+        self._waiting.clear()
 
     def add(self, encoded: str) -> None:
         """Add another histogram."""

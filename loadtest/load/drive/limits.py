@@ -4,7 +4,8 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from edge.player.requester import EXHAUSTED, REFUSALS
+from edge.player.client import EXHAUSTED
+from edge.player.requester import REFUSALS
 from edge.player.viewer import START_MAX_S
 from loadtest.load.drive.series import Second
 from loadtest.load.drive.verdicts import LATENESS_MAX_MS

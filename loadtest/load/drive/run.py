@@ -1,10 +1,11 @@
 """A drive from beginning to end: nodes, faults, workers, and the report."""
 
 import asyncio
+import secrets
 import time
 from collections.abc import Callable
 from contextlib import ExitStack
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
 from typing import Any
 
@@ -119,6 +120,7 @@ async def _drive(
     coordinated: Coordinated | None,
 ) -> dict[str, Any]:
     demand = create_demand(setting.scenario, setting.viewers, setting.speed)
+    setting = replace(setting, access=replace(setting.access, run=secrets.token_hex(4)))
     seconds = SecondsLog(setting.workers)
 
     def on_counts(counts: SecondCounts) -> None:

@@ -3,7 +3,9 @@
 import asyncio
 import signal
 import sys
+from collections import deque
 from pathlib import Path
+from statistics import fmean
 from typing import Any
 
 from rich.box import SIMPLE
@@ -19,6 +21,7 @@ from loadtest.load.report.experience import LATENCY_COLUMNS, findings, latencies
 from loadtest.load.report.files import holds, write_report
 
 _LOG_EVERY_S = 10  # if the output is no terminal
+_RATE_OF_S = 12  # whole segments of 2, 3, 4 or 6 s; between two of them, a single second may have no traffic
 _STYLES = {"met": "", "missed": "red", "reported only": "dim"}
 
 
@@ -37,6 +40,8 @@ async def drive_with_progress(
     text_column = TextColumn("{task.fields[text]}")
     loop, failed, is_interrupted = asyncio.get_running_loop(), 0.0, False
 
+    recent_mbps = deque[float](maxlen=_RATE_OF_S)
+
     def interrupt() -> None:
         nonlocal is_interrupted
         is_interrupted = True
@@ -53,7 +58,8 @@ async def drive_with_progress(
                 loop.add_signal_handler(signal.SIGINT, interrupt)
             sums = last.sums
             failed += sums["failed"]
-            text = f"{sums['viewers']:,} viewers, {sums['stalled']:,} stalled, {8 * sums['bytes'] / 1e6:,.0f} Mb/s"
+            recent_mbps.append(8 * sums["bytes"] / 1e6)
+            text = f"{sums['viewers']:,} viewers, {sums['stalled']:,} stalled, {fmean(recent_mbps):,.1f} Mb/s"
             text += f", {failed:,.0f} requests failed"
             if setting.of > 1:
                 text = f"on this machine of {setting.of}: {text}"

@@ -121,6 +121,10 @@ class Network:
         end_with_parent = ("setpriv", "--pdeathsig", last_signal)  # last, since a change of user resets it
         return [*self.router_prefix(), "ip", "netns", "exec", host.name, *end_with_parent]
 
+    def namespace_file(self, host: Host) -> Path:
+        """With which a thread can enter the network namespace of `host`."""
+        return Path(f"/proc/{self._router_pid}/root/run/netns/{host.name}")
+
     def unix_socket(self, host: Host, port: int) -> str:
         """The path of the Unix socket that is connected to a port of `host`."""
         return str(self._folder / f"{host.address}:{port}")

@@ -9,8 +9,10 @@ import subprocess
 import sys
 import time
 from collections import Counter
-from contextlib import ExitStack
+from contextlib import ExitStack, closing
+from pathlib import Path
 from unittest.mock import patch
+from urllib.parse import urlsplit
 
 import psutil
 import pytest
@@ -67,6 +69,27 @@ def start_baseline(tmp_path):
         yield start
 
 
+@pytest.fixture
+def connect():
+    """Gives the client of a viewer with an address. From then on, the test opens its sockets on their host."""
+
+    def create_client(deployment, address, host=TROUBLED.viewers):
+        with deployment.network.namespace_file(host).open() as namespace:
+            os.setns(namespace)
+        ticket = Ticket(deployment.access(http1=False), 0, address=address)
+        return stack.enter_context(closing(ticket.create_client(())))
+
+    with ExitStack() as stack:
+        stack.callback(os.setns, stack.enter_context(Path("/proc/thread-self/ns/net").open()))
+        yield create_client
+
+
+async def get(client, url):
+    response = await client.get(url)
+    assert (response.status, response.problem) == (200, "")
+    return response
+
+
 def segment(age, rendition="v360"):
     """The path of a segment, counted back from one that was published a moment ago."""
     return f"/live/{rendition}/{int(time.time()) // 2 - 2 - age}.m4s"
@@ -96,19 +119,15 @@ def test_baseline_caches_whatever_the_query_and_viewers_have_delay(start_baselin
 
 
 @pytest.mark.parametrize(("system", "algorithm"), [(BASELINE, "cubic"), (TUNED, "bbr")])
-async def test_each_viewer_has_one_connection_with_the_systems_tcp(start_baseline, system, algorithm):
-    async def get(client):
-        async with client.get(zone_url(TROUBLED) + segment(0), raise_for_status=True) as response:
-            await response.read()
-
+async def test_each_viewer_has_one_connection_with_the_systems_tcp(
+    start_baseline, connect, system, algorithm
+):
     async def watch(number):
-        address = address_in(TROUBLED.network.address, number)
-        async with Ticket(access, 0, address=address).create_client(()) as client:
-            for at_once in (1, 3, 2):
-                await asyncio.gather(*(get(client) for _ in range(at_once)))
+        client = connect(baseline, address_in(TROUBLED.network.address, number))
+        for at_once in (2, 3, 1):
+            await asyncio.gather(*(get(client, zone_url(TROUBLED) + segment(0)) for _ in range(at_once)))
 
     baseline = start_baseline("flash-crowd", system)
-    access = baseline.connect_viewers(TROUBLED, http1=False)
     await asyncio.gather(*map(watch, range(8)))
     await watch(8)
     prefix = baseline.network.command_prefix(TROUBLED.balancer)
@@ -214,27 +233,23 @@ def test_each_session_comes_from_a_network_of_its_own(tmp_path, http1):
     assert 0.2 < outcome.peak.sent_share < 1.2  # the limited links have carried it
 
 
-async def test_overflow_spreads_new_sessions_above_its_limit_and_redirects_only_once(start_baseline):
+async def test_overflow_spreads_new_sessions_above_its_limit_and_redirects_only_once(start_baseline, connect):
     async def begin(number, query=""):
-        """The URLs that a new session in Mumbai requests."""
-        ticket = Ticket(access, 0, address=address_in(TROUBLED.network.address, number))
-        async with ticket.create_client(()) as client:
-            response = await client.get(zone_url(TROUBLED) + STREAM_PATH + query, raise_for_status=True)
-            assert b"#EXTM3U" in await response.read()
-            return [hop.url for hop in (*response.history, response)]
+        """The response to a new session in Mumbai."""
+        client = connect(rival, address_in(TROUBLED.network.address, number))
+        response = await get(client, zone_url(TROUBLED) + STREAM_PATH + query)
+        assert b"#EXTM3U" in response.body
+        return response
 
     rival = start_baseline("peak-5x", OVERFLOW)  # its limit is 9
-    access = rival.connect_viewers(TROUBLED, http1=False)
-    sessions = await asyncio.gather(*map(begin, range(39)))
-    zones = Counter(urls[-1].host for urls in sessions)
+    responses = await asyncio.gather(*map(begin, range(39)))
+    zones = Counter(urlsplit(response.url).hostname for response in responses)
     assert zones == {zone.balancer.address: pytest.approx(13, abs=1) for zone in ZONES}
-    assert max(map(len, sessions)) == 2
-    assert {
-        len(urls)
-        for urls in await asyncio.gather(*(begin(50 + number, "?overflow=1") for number in range(5)))
-    } == {1}
+    assert max(response.redirects for response in responses) == 1
+    responses = await asyncio.gather(*(begin(50 + number, "?overflow=1") for number in range(5)))
+    assert {response.redirects for response in responses} == {0}
     await asyncio.sleep(7)  # all have left
-    assert {len(urls) for urls in await asyncio.gather(*map(begin, range(9)))} == {1}
+    assert {response.redirects for response in await asyncio.gather(*map(begin, range(9)))} == {0}
 
 
 def test_a_second_peak_has_the_same_sessions_and_only_its_own_figures(tmp_path):
@@ -266,13 +281,11 @@ async def test_loss_drops_single_packets_until_the_repair(start_baseline):
     assert (await download())[1:] == (0, 0)
 
 
-async def test_viewer_connects_from_their_own_address(start_baseline):
+async def test_viewer_connects_from_their_own_address(start_baseline, connect):
     baseline = start_baseline("bad-peering")
-    access = baseline.connect_viewers(TROUBLED, http1=False)
     addresses = ["10.80.0.1", "10.80.1.1", "10.81.0.1"]
-    for address in addresses * 2:
-        async with Ticket(access, 0, address=address).create_client(()) as client:
-            await client.head(zone_url(TROUBLED) + segment(0), raise_for_status=True)
+    for client in [connect(baseline, address, HOST) for address in addresses] * 2:
+        await get(client, zone_url(TROUBLED) + segment(0))
     sockets = await output_of(*baseline.network.command_prefix(TROUBLED.balancer), "ss", "-tnH")
     assert sorted(re.findall(r"10\.8[\d.]+", sockets)) == addresses
 

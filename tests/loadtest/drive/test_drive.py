@@ -178,3 +178,18 @@ async def test_the_kinds_of_players_are_mixed():
         await origin.stop()
     assert len(requests) == 40
     assert 5 <= sum(count > 1 for count in requests.values()) <= 15
+
+
+@pytest.mark.integration
+async def test_two_runs_with_the_same_seed_are_different_viewers():
+    origin = LiveOrigin()
+    await origin.start()
+    try:
+        setting = Setting(
+            scenario=steady(5, 3, 1), urls=(origin.url,), path="/main.m3u8", route=False, viewers=5, workers=1
+        )
+        await asyncio.gather(*(drive(setting, lambda *_: None) for _ in range(2)))
+    finally:
+        await origin.stop()
+    assert len({request.headers["User-Agent"] for request in origin.seen}) == 10
+    assert len({re.search('sid="(.+?)"', request.query["CMCD"])[1] for request in origin.seen}) == 10

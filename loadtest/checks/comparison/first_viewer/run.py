@@ -89,9 +89,7 @@ class _StartedSystem:
 
     def _start_viewers(self, zone: Zone, *, http1: bool) -> Files:
         deployment = self.deployment
-        target = viewers.Target(
-            zone_url(zone) + deployment.prefix, deployment.connect_viewers(zone, http1=http1)
-        )
+        target = viewers.Target(zone_url(zone) + deployment.prefix, deployment.access(http1=http1))
         files = files_of(deployment.out / f"{zone.viewers.name}.json")
         files.audience.write_bytes(msgspec.json.encode(target))
         deployment.start(zone.viewers, "drive", sys.executable, "-m", viewers.__name__, str(files.audience))

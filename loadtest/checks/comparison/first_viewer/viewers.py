@@ -9,14 +9,15 @@ import random
 import signal
 import sys
 import time
+from collections.abc import Awaitable, Callable
 from pathlib import Path
-from types import SimpleNamespace
-from typing import NamedTuple
+from typing import Any, NamedTuple
+from urllib.parse import urlsplit
 
-import aiohttp
 import msgspec
 
 from edge.player.access import Access, Ticket
+from edge.player.client import Response
 from edge.player.counts import Counts
 from edge.player.playback import Playback
 from edge.player.requester import sleep_until
@@ -44,7 +45,7 @@ async def visit(target: Target, session: Session) -> Visit:
     ticket = Ticket(target.access, 0, address=session.address)
     requests: list[Sent] = []
     client = ticket.create_client(urls)
-    client.trace_configs.append(_record_in(requests))
+    client.get = _recorded(client.get, requests)  # type: ignore[method-assign]
     profile = ViewerProfile(urls, ticket, language=session.language, client=client)
     viewer = Viewer(profile, Counts(), None, random.Random(f"{target.url} {session}"), began)
     viewer.playback = playback = Playback(("v", "a"))
@@ -54,21 +55,16 @@ async def visit(target: Target, session: Session) -> Visit:
     return Visit(session.path, 1000 * (began - due), start_ms, playback.began is not None, requests)
 
 
-def _record_in(requests: list[Sent]) -> aiohttp.TraceConfig:
-    async def on_start(_: object, context: SimpleNamespace, event: aiohttp.TraceRequestStartParams) -> None:
-        context.sent = Sent(time.time(), event.url.path)
-        requests.append(context.sent)
+def _recorded(get: Callable[..., Awaitable[Response]], requests: list[Sent]) -> Callable[..., Any]:
+    async def recorded_get(url: str, *arguments: Any, **options: Any) -> Response:
+        requests.append(sent := Sent(time.time(), urlsplit(url).path))
+        response = await get(url, *arguments, **options)
+        if response.status:
+            sent.headers_ms = round(1000 * response.first_byte_s)
+            sent.cache = response.headers.get("Cache-Status") or response.headers.get("X-Cache", "")
+        return response
 
-    async def on_headers(_: object, context: SimpleNamespace, event: aiohttp.TraceRequestEndParams) -> None:
-        headers = event.response.headers
-        context.sent.headers_ms = round(1000 * (time.time() - context.sent.at_s))
-        context.sent.cache = headers.get("Cache-Status") or headers.get("X-Cache", "")
-
-    trace = aiohttp.TraceConfig()
-    trace.on_request_start.append(on_start)
-    trace.on_request_end.append(on_headers)
-    trace.freeze()
-    return trace
+    return recorded_get
 
 
 async def _watch_all(files: Files) -> None:
