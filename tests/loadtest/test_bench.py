@@ -16,10 +16,6 @@ from loadtest.checks.bench.rows import Row, format_row
 from loadtest.checks.bench.servers import run_server
 from loadtest.checks.bench.servers.paced_origin import SEGMENT_S
 from loadtest.checks.bench.sizing import (
-    COLUMNS,
-    SIZING_IDS,
-    scaled_limit,
-    scaled_viewers,
     sizing_machines,
     with_sizing,
 )
@@ -96,7 +92,7 @@ def test_summary_measures_only_its_rows_and_opens_the_page(tmp_path, monkeypatch
     summary, _, rest = (tmp_path / "BENCHMARKS.md").read_text().partition("## All figures")
     assert "| 100 µs; plain nginx 100, Varnish 100 |" in summary
     assert "not measured" not in summary
-    assert "serve.viewers.most" not in rest
+    assert "sizing." not in rest
 
 
 def test_simulation_uses_the_stored_figures():
@@ -153,15 +149,15 @@ def test_capacity_in_the_manual_is_that_of_the_stored_figures(name):
     page = (ROOT / name).read_text("utf-8")
     machines = sizing_machines(ENTRIES)
     assert with_sizing(page, VALUES, machines) == page
-    assert with_sizing(page, VALUES | {"serve.tls.http2.core": 0.1}, machines) != page
+    assert with_sizing(page, VALUES | {"sizing.viewers.balancer.2000": 1}, machines) != page
     assert with_sizing(page, VALUES, "another machine") != page
 
 
 def test_sizing_names_each_machine_that_its_costs_are_from():
     entries = [
-        {"id": SIZING_IDS[0], "machine": "2 cores of A, Python 3.11.7"},
-        {"id": SIZING_IDS[1], "machine": "2 cores of A, Python 3.13.1"},
-        {"id": SIZING_IDS[2], "machine": "8 cores of B, Python 3.11.7"},
+        {"id": "sizing.a", "machine": "2 cores of A, Python 3.11.7"},
+        {"id": "sizing.b", "machine": "2 cores of A, Python 3.13.1"},
+        {"id": "sizing.c", "machine": "8 cores of B, Python 3.11.7"},
         {"id": "gossip.ratio", "machine": "4 cores of C, Python 3.11.7"},
     ]
     assert sizing_machines(entries) == "2 cores of A and 8 cores of B"
@@ -169,26 +165,39 @@ def test_sizing_names_each_machine_that_its_costs_are_from():
 
 def test_benchmarks_page_is_that_of_the_stored_figures():
     assert (ROOT / "docs/BENCHMARKS.md").read_text("utf-8") == benchmarks_page(ENTRIES)
-    assert {one["command"].partition("=")[2] for one in ENTRIES} <= command.ROWS.keys()
+    assert {one["command"].partition("=")[2] for one in ENTRIES} == command.ROWS.keys()
+    assert len({one["machine"] for one in ENTRIES}) == 1
 
 
-def test_sizing_adds_the_time_for_requests_and_for_bytes():
-    values = dict.fromkeys(SIZING_IDS, 400.0) | {
-        "serve.nginx.rate": 25_000,  # 20 Gb/s, so 100 µs for 2 Mb
-        "serve.tls.http2.core": 4.0,  # 500 µs for 2 Mb
-        "serve.viewers.live.cmcd.time": 100.0,
-        "serve.viewers.paid.live.time": 300.0,
-        "serve.viewers.parts.time": 1200.0,  # with its bytes
+def test_a_failed_measurement_fails_the_command_after_the_others(tmp_path, monkeypatch):
+    def fail():
+        raise RuntimeError("requests have failed")
+
+    monkeypatch.setattr(command, "ROWS", {"serve.a": fail, "serve.b": lambda: [Row("serve.b", "x", 1.0, "")]})
+    result = CliRunner().invoke(command.bench_command, ["--out", str(tmp_path)])
+    assert (result.exit_code, "serve.a failed" in result.output) == (1, True)
+    assert [one["id"] for one in json.loads((tmp_path / "benchmarks.json").read_text())] == ["serve.b"]
+
+
+def test_sizing_promises_no_more_than_was_run_without_a_fault():
+    values = {
+        "sizing.viewers.plain.2000": 1049,
+        "sizing.viewers.plain.faults": 0,
+        "sizing.viewers.balancer.2000": 399,
+        "sizing.viewers.balancer.faults": 0,
+        "sizing.viewers.tls.2000": 500,
+        "sizing.viewers.tls.faults": 1,
+        "sizing.renditions.main.load": 77,
+        "sizing.renditions.main.faults": 0,
     }
     page = "".join(
         f"<!-- make bench: {name} -->\nold\n<!-- end -->\n" for name in ("viewers", "limits", "example")
     )
     page = with_sizing(page, values, "2 cores")
-    assert "| 2 Mb/s | 48,000 | 16,000 | 32 Gb/s | 12,000 | 6,000 |" in page  # of 9.6 cores
-    assert "about 16,000 live viewers at 2 Mb/s with TLS,\nand 48,000 without" in page
-    assert "| watched renditions for each worker process | 1,500 |" in page
-    assert scaled_limit(values, "renditions.worker", 0.5) == 750
-    assert [scaled_viewers(values, column, 2000, 0.5) for column in COLUMNS] == [1500, 500, 375, 188]
+    assert "| 2 Mb/s | 790 | 2,000 | - | - | - |" in page
+    assert "served 1,000 live viewers at 2 Mb/s, and its balancer 390 with TLS" in page
+    assert "which nobody has run, that is 33,000 and 12,000." in page
+    assert "| watched renditions, in the main process | 1,500 |" in page
 
 
 async def test_paced_players_count_media_and_refusals():

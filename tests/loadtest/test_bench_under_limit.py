@@ -49,12 +49,11 @@ def test_slowdown_counts_slow_and_missing_responses(after_s, ratio):
 
 
 def test_limit_holds_only_if_all_of_the_load_is_served_in_time():
-    assert missed(limits.judge(Results(arrivals=9, smooth=9))) == []
-    assert missed(limits.judge(Results(arrivals=9, smooth=8, stalls=1))) == ["late", "served"]
-    assert missed(limits.judge(Results(arrivals=9, refused=Counter({"status 503": 9})))) == [
-        "failed",
-        "served",
-    ]
+    assert limits.faults_of(Results(arrivals=9, smooth=9)) == 0
+    assert limits.faults_of(Results(arrivals=9, smooth=8)) == 1
+    assert limits.faults_of(Results(arrivals=9, smooth=8, stalls=3)) == 3
+    assert limits.faults_of(Results(arrivals=9, smooth=9, failures=Counter({"status 502": 2}))) == 2
+    assert limits.faults_of(Results(arrivals=9, refused=Counter({"status 503": 9}))) == 9
 
 
 @pytest.mark.parametrize("is_unified", [False, True])

@@ -2,6 +2,8 @@
 
 import time
 
+import pytest
+
 from loadtest.checks.comparison.processors import Ticks
 from loadtest.checks.match.record import Record
 from loadtest.checks.match.viewers import News

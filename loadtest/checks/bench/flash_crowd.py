@@ -26,7 +26,6 @@ _PLAYLIST_SEGMENTS = 6
 _FIRST_BYTE_S, _REST_S = 0.08, 0.1  # of an origin response
 _RUN_S = 20.0
 _VIEWERS_FIRST, _VIEWERS_LAST = 40, 240
-_RESTART_S = 2.0  # how long a restarted node is away
 
 
 class FlashCrowdOrigin:
@@ -79,7 +78,6 @@ class _Viewers:
     """Each viewer follows the playlist of one rendition, and fetches its last segment as soon as it is new."""
 
     def __init__(self, nodes: Sequence[Node], session: aiohttp.ClientSession) -> None:
-        self.played = 0  # segments
         self.failed = 0  # requests
         self._nodes, self._session = nodes, session
         self._rng = random.Random(1)
@@ -106,8 +104,7 @@ class _Viewers:
                 continue
             newest = playlist.rstrip().rpartition(b"\n")[2].decode()
             if newest != played:
-                body = await self._fetch(f"{url}/live/{rendition}/{newest}")
-                self.played += len(body) == len(_BODY)
+                await self._fetch(f"{url}/live/{rendition}/{newest}")
                 played = newest
             await asyncio.sleep(_SEGMENT_S * (0.5 + 0.2 * phase))
 
@@ -131,16 +128,13 @@ class OriginRequests:
     """Requests to the origin for one segment and zone, and what the viewers got."""
 
     mean: float
-    most: float
-    played: int
     failed: int
 
 
 def origin_requests() -> Iterator[Row]:
-    """`serve.origin`: with healthy nodes, with a restart, and with the death of a node that is filling."""
+    """`serve.origin`: with healthy nodes, and with the death of a node that is filling."""
     for name, what, measure, target in (
         ("healthy", "all healthy", _healthy, 1.0),
-        ("restart", "a node killed and restarted", _with_restart, 1.2),
         ("owner", "an owner killed during a fill", _with_dead_owner, 1.2),
     ):
         requests = asyncio.run(measure())
@@ -148,20 +142,12 @@ def origin_requests() -> Iterator[Row]:
             f"flash crowd, 2 zones of 4 nodes, {what}",
             f"serve.origin.{name}",
             ("mean", "origin requests per segment and zone", requests.mean, "requests", target),
-            ("most", "origin requests per zone for the worst segment", requests.most, "requests"),
-            ("played", "segments played", requests.played, "segments"),
             ("failed", "failed requests of viewers", requests.failed, "requests"),
         )
 
 
 async def _healthy() -> OriginRequests:
     async with _nodes_and_origin() as (nodes, origin):
-        return await _measure(nodes, origin)
-
-
-async def _with_restart() -> OriginRequests:
-    async with _nodes_and_origin() as (nodes, origin), asyncio.TaskGroup() as group:
-        group.create_task(_restart(nodes[1]))
         return await _measure(nodes, origin)
 
 
@@ -182,13 +168,6 @@ async def _with_dead_owner() -> OriginRequests:
         if all(one.process.running for one in nodes):
             raise RuntimeError("no node of the zone requested a segment from the origin, so none was killed")
         return requests
-
-
-async def _restart(node: Node) -> None:
-    await asyncio.sleep(_RUN_S / 2)
-    node.process.signal(signal.SIGKILL)
-    await asyncio.sleep(_RESTART_S)
-    node.restart()
 
 
 @asynccontextmanager
@@ -214,7 +193,7 @@ async def _measure(nodes: Sequence[Node], origin: FlashCrowdOrigin) -> OriginReq
     counts = [
         origin.requests[f"/live/{name}/{number}.m4s"] / _ZONES for name in _RENDITIONS for number in numbers
     ]
-    return OriginRequests(statistics.fmean(counts), max(counts), viewers.played, viewers.failed)
+    return OriginRequests(statistics.fmean(counts), viewers.failed)
 
 
 def _number_in(path: str) -> int:

@@ -16,7 +16,7 @@ from loadtest.checks.bench.rows import Row, rows_about
 from loadtest.checks.bench.servers.paced_origin import SEGMENT_S
 from loadtest.checks.bench.sizing import stored_values
 from loadtest.checks.bench.viewers.costs import Server
-from loadtest.checks.bench.viewers.cpu_limit import CpuLimit, Usage, cpu_limit
+from loadtest.checks.bench.viewers.cpu_limit import CpuLimit, cpu_limit
 from loadtest.checks.bench.viewers.nodes import PROTECTED, node_server, paced_origin, signing
 from loadtest.checks.bench.viewers.players import Players, Results
 from loadtest.simulations.match.capacity import USABLE_SHARE
@@ -41,7 +41,7 @@ class _Rush:
 
 def sessions() -> Iterator[Row]:
     """A node has a quarter of its viewers. Signed sessions arrive three times as fast as it can begin them."""
-    running = _capacity("serve.viewers.live.signed.time") // 4
+    running = _capacity("serve.viewers.live.all.time") // 4
     rate = 3 * _capacity("serve.viewers.sessions.signed.time")
     with (
         cpu_limit() as limit,
@@ -85,13 +85,10 @@ def channels() -> Iterator[Row]:
 def judge(running: Results, newcomers: Results, later: Results) -> list[tuple[Any, ...]]:
     """Figures for `rows_about`, from the viewers who came before, during and after a rush, and have left."""
     unanswered = newcomers.arrivals - sum(wait_s <= _ANSWER_S for wait_s in newcomers.answers_s)
-    slowest_s = max([*newcomers.answers_s, *newcomers.unanswered_s])
     return [
         ("running", "running viewers without a stall", running.smooth_percent, "%", 99, False),
-        ("answer.slowest", "longest wait of a newcomer for the first answer", slowest_s, "s"),
         ("answer.late", f"newcomers without 200, redirect or 503 in {_ANSWER_S} s", unanswered, "viewers", 0),
         ("admitted", "newcomers who were admitted", newcomers.sessions, "viewers", 1, False),
-        ("admitted.smooth", "newcomers who played without a stall", newcomers.smooth, "viewers"),
         (
             "after.playing",
             f"new sessions that play {_RECOVERY_S} s afterwards",
@@ -127,9 +124,7 @@ async def _run(server: Server, limit: CpuLimit, rush: _Rush) -> list[tuple[Any, 
         limit.apply(processes, _CORES)
         before_s = await _response_times_s(running)
         async with aclosing(newcomers):
-            usage = Usage(processes)
             await newcomers.add(rush.newcomers, _RUSH_S)
-            load = usage.figures(_CORES)
             await asyncio.sleep(_ANSWER_S)
         await asyncio.sleep(_RECOVERY_S)
         after_s, _ = await asyncio.gather(_response_times_s(running), later.add(_LATER_VIEWERS, SEGMENT_S))
@@ -137,7 +132,6 @@ async def _run(server: Server, limit: CpuLimit, rush: _Rush) -> list[tuple[Any, 
     return [
         *judge(running.results, newcomers.results, later.results),
         ("after.slowdown", text, slowdown(before_s, after_s), "times", 2),
-        *load,
     ]
 
 

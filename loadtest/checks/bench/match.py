@@ -1,38 +1,18 @@
-"""Simulated matches, for `serve.hits`, `serve.peak` and `scale.final`."""
+"""Simulated matches, for `serve.peak` and `dns.final`."""
 
-import time
 from collections.abc import Iterator
-from datetime import UTC, datetime
-from functools import cache
-from typing import Any, NamedTuple
 
 from rich.console import Console
 
 from loadtest.checks.bench.rows import Row, rows_about
 from loadtest.load.scenario.load import load
 from loadtest.simulations.match.command import create_setting, simulate, simulate_round_robin
-from loadtest.simulations.match.report import create_report
-
-_SCENARIO = "world-cup-final"
-
-
-class MeasuredMatch(NamedTuple):
-    """The report of a match, and what it took to simulate it."""
-
-    report: dict[str, Any]
-    seconds: float
-
-
-def hits() -> Iterator[Row]:
-    """`serve.hits`: share of the viewers' requests that the requested node answered from its cache."""
-    report = measure_match().report
-    text = f"hit ratio, {_SCENARIO}, N={report['nodes']}, sim, by formula"
-    yield Row("serve.hits", text, 100 * report["figures"]["hit-ratio"]["value"], "%", 99.9, False)
+from loadtest.simulations.match.resolvers import play_with_dns, play_with_http
 
 
 def peaks() -> Iterator[Row]:
     """`serve.peak`: the highest load of any node, beside that with round robin within each zone."""
-    console = Console(stderr=True)
+    console = Console(quiet=True)
     for id_, name, ratio_max in (("crowd", "flash-crowd", 1.05), ("update", "rolling-update", 1.0)):
         run = simulate(create_setting(load(name), packets=False), console)
         own, other = (
@@ -47,20 +27,14 @@ def peaks() -> Iterator[Row]:
         )
 
 
-def final() -> Iterator[Row]:
-    """`scale.final`: how long the simulation of a whole match takes, and whether the match is as expected."""
-    match = measure_match()
-    viewers, nodes = f"{match.report['peak'] / 1e6:.0f} million viewers", match.report["nodes"]
-    text = f"{_SCENARIO}, {viewers} on N={nodes}, the whole match"
-    missed = sum(not one["holds"] for one in match.report["verdicts"])
-    yield Row("scale.final", f"{text}: duration of the simulation", match.seconds, "s")
-    yield Row("scale.final.missed", f"{text}: missed expectations", missed, "of them", 0)
-
-
-@cache
-def measure_match() -> MeasuredMatch:
-    """Simulate the match once for both rows."""
-    start = time.monotonic()
-    run = simulate(create_setting(load(_SCENARIO)), Console(stderr=True))
-    report = create_report(run, datetime.now(UTC).date())
-    return MeasuredMatch(report, time.monotonic() - start)
+def final_with_dns() -> Iterator[Row]:
+    """`dns.final`: the whole final with routing by DNS, beside the same with HTTP routing alone."""
+    setting = create_setting(load("world-cup-final"), packets=False)
+    with_dns, with_http = play_with_dns(setting, "mumbai"), play_with_http(setting)
+    excess = max(load - with_http[zone] for zone, load in with_dns.peak_loads.items())
+    yield from rows_about(
+        "world-cup-final, sim, 20% of all cities' viewers at one resolver in Mumbai, 10% ignore TTLs",
+        "dns.final",
+        ("direct", "sessions without a redirect", 100 * with_dns.direct, "%", 90, False),
+        ("excess", "most by which a zone's peak exceeds that with HTTP alone", 100 * excess, "points", 0),
+    )

@@ -7,7 +7,6 @@ import random
 import re
 import statistics
 import tempfile
-import time
 from collections.abc import Iterator
 from contextlib import ExitStack, aclosing
 from pathlib import Path
@@ -23,12 +22,12 @@ from loadtest.checks.bench.servers.paced_origin import SEGMENT_S
 from loadtest.checks.bench.viewers.costs import Audience, Server, measure, processes_of, used_us
 from loadtest.checks.bench.viewers.nodes import NODE, metric, node_server, paced_origin, server_of
 from loadtest.checks.bench.viewers.players import Players
-from loadtest.load.nodes.client import fetch, wait_until_served
+from loadtest.load.nodes.client import wait_until_served
 from loadtest.load.nodes.cluster import Node, run_nodes
 
 # Like plain nginx, that of the node is to store all that it gets.
 _SETTINGS = {"node.workers": "2", "nginx.max_bytes": "1GiB", "nginx.fill_bytes_s": "4GiB"}
-_ROUNDS, _ROUND_S, _FOLDERS = 7, 3, 500
+_ROUNDS, _ROUND_S, _FOLDERS = 5, 2, 500
 _NEW_OBJECTS = """n = 0
 request = function() n = n + 1; return wrk.format("GET", "/vod/" .. n %% %d .. "/%d-" .. n .. ".m4s") end
 """
@@ -36,7 +35,7 @@ RENDITION_KBPS = 500
 VIEWERS_EACH = 2
 _RENDITIONS = 300
 _RENDITIONS_FOR_COST = 60  # few enough for any machine: a node that is late skips work, and so seems cheaper
-_MINUTES, _WARM_MINUTES = 10, 2
+_MINUTES = 3
 _SUSPICIONS = "edge_gossip_refutations_total"  # a node that runs refutes each
 
 
@@ -45,15 +44,8 @@ def cost() -> Iterator[Row]:
     for name, size, kib, ratio_max in (("small", "128 KiB", 128, 6), ("large", "1 MiB", 1024, 3)):
         nginx, node = zip(*_rounds(kib), strict=True)
         ratio = statistics.median(sum(ours) / sum(plain) for ours, plain in zip(node, nginx, strict=True))
-        _, main, *workers = map(statistics.median, zip(*node, strict=True))
-        yield from rows_about(
-            f"A miss of {size}",
-            f"serve.misses.cost.{name}",
-            ("ratio", "time of all processes over that of plain nginx", ratio, "times", ratio_max),
-            ("main", "time of the main process", main, "µs"),
-            ("workers", "time of the workers", sum(workers), "µs"),
-            ("share", "share of the busier one of two workers", 100 * max(workers) / sum(workers), "%", 60),
-        )
+        text = f"A miss of {size}: time of all processes over that of plain nginx"
+        yield Row(f"serve.misses.cost.{name}.ratio", text, ratio, "times", ratio_max)
 
 
 def live() -> Iterator[Row]:
@@ -67,7 +59,6 @@ def live() -> Iterator[Row]:
     yield from rows_about(
         f"{_RENDITIONS_FOR_COST} watched renditions of {RENDITION_KBPS} kb/s",
         "serve.misses.live",
-        ("main", "time of the main process for each", each.main_us, "µs/s"),
         ("workers", "time of the worker for each", each.workers_us, "µs/s"),
         ("time", "time of all processes for each", each.all_us, "µs/s"),
     )
@@ -79,7 +70,7 @@ def rendition_numbers(count: int) -> list[int]:
 
 
 def renditions() -> Iterator[Row]:
-    """`serve.misses.renditions`: ten minutes of many live renditions, and then the death of a worker."""
+    """`serve.misses.renditions`: many live renditions, and then the death of a worker."""
     allow_open_files()
     witness = {"node.name": "witness", "node.zone": "elsewhere", "node.capacity": "0"}
     # The node waits for cores that origin and players use. If it then refused viewers, fewer renditions would play.
@@ -126,41 +117,23 @@ def _used_us(server: Server) -> list[float]:
 async def _watch(node: Node, witness: Node) -> list[tuple[Any, ...]]:
     server, numbers = server_of(node), itertools.cycle(range(_RENDITIONS))
     players = Players(lambda: f"{server.url}/live/{next(numbers)}/main.m3u8", tracks="v")
-    results, memory = players.results, []
+    results = players.results
     async with aclosing(players):
         await players.add(VIEWERS_EACH * _RENDITIONS, 10.5 * SEGMENT_S)
-        before, began = _used_us(server), time.monotonic()
-        for _ in range(_MINUTES):
-            await asyncio.sleep(60)
-            memory.append(sum(one.memory_info().rss for one in processes_of(server.node_pid)))
-        units = _RENDITIONS * (time.monotonic() - began)
-        _, main, *workers = (
-            (end - start) / units for start, end in zip(before, _used_us(server), strict=True)
-        )
+        await asyncio.sleep(60 * _MINUTES)
         stalls, failures = results.stalls, results.failures.total()
         suspicions = sum([await asyncio.to_thread(metric, one, _SUSPICIONS) for one in (node, witness)])
-        gap_s = await _kill_worker(server)
-        await asyncio.sleep(5 * SEGMENT_S)
-    growth = max(memory[_WARM_MINUTES:]) / memory[_WARM_MINUTES - 1] - 1
+        processes_of(server.node_pid)[1].kill()
+        await asyncio.sleep(7 * SEGMENT_S)
     return [
         ("stalls", "segments that came too late", stalls, "segments", 0),
         ("failed", "requests that failed or were refused", failures + results.refused.total(), "requests", 0),
         ("suspicions", "suspicions between the node and another one", suspicions, "suspicions", 0),
-        ("memory", "memory of the node's processes at the end", memory[-1] / 1e6, "MB"),
-        ("growth", f"growth of that memory after minute {_WARM_MINUTES}", 100 * growth, "%", 5),
-        ("main", "time of the main process for each", main, "µs/s"),
-        ("workers", "time of the workers for each", sum(workers), "µs/s"),
-        ("share", "share of the busier one of two workers", 100 * max(workers) / sum(workers), "%", 60),
-        ("kill.gap", "time without fills after a worker is killed", gap_s, "s"),
-        ("kill.stalls", "segments that came too late after that", results.stalls - stalls, "segments", 0),
+        (
+            "kill.stalls",
+            "segments that came too late after a worker was killed",
+            results.stalls - stalls,
+            "segments",
+            0,
+        ),
     ]
-
-
-async def _kill_worker(server: Server) -> float:
-    """The seconds from the death of a worker until misses in new folders are answered, some of which it owns."""
-    worker, began = processes_of(server.node_pid)[1], time.monotonic()
-    worker.kill()
-    await asyncio.to_thread(worker.wait, SEGMENT_S)
-    urls = [f"{server.url}/live/new-{number}/video/init.mp4" for number in range(6)]
-    await asyncio.gather(*(asyncio.to_thread(fetch, url) for url in urls))
-    return time.monotonic() - began

@@ -18,13 +18,14 @@ _ABOUT_TARGETS = (
 
 
 def benchmarks_page(entries: Entries) -> str:
-    """First the missed targets, then the summary, then all rows by the command that measures them."""
+    """First the missed targets, then the summary, then all rows by the day and the machine of their run."""
     missed = [one for one in entries if one["holds"] is False]
     targets = sum(one["holds"] is not None for one in entries)
     lines = [
         "# Benchmarks",
         "",
-        "`make bench` writes this page and benchmarks.json. [Sizing](sizing.md) has the capacity of a node.",
+        "`make bench` writes this page and benchmarks.json, within an hour on two cores.",
+        "[Sizing](sizing.md) has the capacity of a node.",
         "",
         f"## Missed targets: {len(missed)} of {targets}",
         "",
@@ -35,21 +36,17 @@ def benchmarks_page(entries: Entries) -> str:
         "",
         *summary_table({one["id"]: one["value"] for one in entries}),
         "",
-        f"`make bench ROWS={SUMMARY}` measures these again. It needs an idle machine with nginx",
-        "and `apt-get install varnish wrk nghttp2-client`. Nodes and players share the machine and use loopback,",
-        "unless nodes are simulated (sim).",
+        f"`make bench ROWS={SUMMARY}` measures these again, and `ROWS=purge` all rows whose ids begin so.",
+        "It needs root, an idle machine, `make tools` and `apt-get install varnish wrk`.",
+        "Nodes and players share the machine and use loopback, unless nodes are simulated (sim).",
         "Rates and processor times of two runs on one virtual machine can differ by half.",
         "The time for each viewer or session is on top of that for four viewers; 0 means that no more was measured.",
-        "Measuring all rows takes hours. It also needs root, `dnsperf` and `coredns`, and about 10 GB of memory",
-        "for `gossip.urgent`.",
         "",
         "## All figures",
     ]
-    by_command = itemgetter("command")
-    for command, group in groupby(sorted(entries, key=by_command), by_command):
-        rows = list(group)
-        machine = f" on {rows[0]['machine']}" if "machine" in rows[0] else ""
-        lines += ["", f"`{command}`, {rows[0]['date']}{machine}:", "", *_table(rows)]
+    by_run = itemgetter("date", "machine")
+    for (date, machine), group in groupby(sorted(entries, key=by_run), by_run):
+        lines += ["", f"{date}, on {machine}:", "", *_table(list(group))]
     return "\n".join(lines) + "\n"
 
 

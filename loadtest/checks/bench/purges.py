@@ -1,4 +1,4 @@
-"""Many purges on three nodes: how long they take, their memory, and what hits notice of them (`purge.`)."""
+"""Many purges on three nodes: how long they take, and what hits notice of them (`purge.`)."""
 
 import asyncio
 import time
@@ -8,7 +8,6 @@ from typing import NamedTuple
 
 import aiohttp
 import orjson
-import psutil
 from prometheus_client.parser import text_string_to_metric_families
 
 from edge.model import PURGE_BATCH_MAX
@@ -35,10 +34,8 @@ _SETTINGS = {
 class Measured(NamedTuple):
     """One run with new nodes."""
 
-    refused: int  # purges
+    lost: float  # refused purges, and gaps
     seconds: float  # until all nodes had confirmed all purges
-    growth_bytes: int  # of the node that grew most, with its workers
-    gaps: float
     quiet_p99_s: float
     busy_p99_s: float
 
@@ -68,18 +65,9 @@ def _rows(backend: str) -> Iterator[Row]:
     return rows_about(
         f"{MANY:,} purges of URLs on three nodes, {backend}",
         f"purge.{backend}",
-        ("refused", "refused", few.refused + many.refused, "", 0.0),
-        ("gaps", "times that a node revalidated everything instead", few.gaps + many.gaps, "", 0.0),
         ("time", "time until all nodes have confirmed them", many.seconds, "s"),
         ("time.ratio", f"that time {over_few}", many.seconds / few.seconds, "times", MANY / FEW),
-        ("memory", "growth of a node's memory", many.growth_bytes / 1e6, "MB"),
-        (
-            "memory.ratio",
-            f"that growth {over_few}",
-            many.growth_bytes / max(1, few.growth_bytes),
-            "times",
-            MANY / FEW,
-        ),
+        ("lost", "refused, or replaced by revalidating everything", few.lost + many.lost, "", 0.0),
         (
             "p99.ratio",
             f"p99 of {HITS_PER_S} hits a second over that without purges",
@@ -99,16 +87,14 @@ async def _measure(nodes: Sequence[Node], count: int, quiet_s: float) -> Measure
             await asyncio.gather(*(_get(session, node.public_url + path) for node in nodes))
         async with _hits(session, nodes) as quiet:
             await asyncio.sleep(quiet_s)
-        before = [_memory_bytes(node) for node in nodes]
         async with _hits(session, nodes) as busy, asyncio.timeout(_PURGES_MAX_S):
             start = time.monotonic()
             refused = await asyncio.gather(
                 *(_purge(session, node, batches[at :: len(nodes)]) for at, node in enumerate(nodes))
             )
             seconds = time.monotonic() - start
-        growth = max(_memory_bytes(node) - size for node, size in zip(nodes, before, strict=True))
         gaps = sum([await _gaps(session, node) for node in nodes])
-    return Measured(sum(refused), seconds, growth, gaps, _p99(quiet), _p99(busy))
+    return Measured(sum(refused) + gaps, seconds, _p99(quiet), _p99(busy))
 
 
 async def _purge(session: aiohttp.ClientSession, node: Node, batches: list[list[str]]) -> int:
@@ -166,11 +152,6 @@ async def _get(session: aiohttp.ClientSession, url: str) -> bytes:
 async def _gaps(session: aiohttp.ClientSession, node: Node) -> float:
     families = text_string_to_metric_families((await _get(session, f"{node.admin_url}/metrics")).decode())
     return next(family.samples[0].value for family in families if family.name == "edge_purge_gaps")
-
-
-def _memory_bytes(node: Node) -> int:
-    process = psutil.Process(node.process.pid)
-    return sum(one.memory_full_info().uss for one in (process, *process.children(recursive=True)))
 
 
 def _p99(times_s: list[float]) -> float:

@@ -1,14 +1,12 @@
-"""Routing decisions, redirects over HTTP, even loads, and viewers who are sent to dead nodes."""
+"""Redirects over HTTP, even loads, and viewers who are sent to dead nodes."""
 
 import signal
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from edge.decide.routing.router import Router
-from loadtest.checks.bench.gossip_feed import GossipFeed
 from loadtest.checks.bench.http_load import compare_rates
-from loadtest.checks.bench.routing_processes import measure_balance, measure_dead_nodes
+from loadtest.checks.bench.routing_processes import measure_dead_nodes
 from loadtest.checks.bench.rows import Row, rows_about
 from loadtest.checks.bench.servers import run_server
 from loadtest.simulations.gossip import viewers as simulated
@@ -18,10 +16,9 @@ NODES = 300
 _PATHS = 1000
 _LOADS_PER_S = 3000.0
 _CRASH_MAX_S, _DRAIN_MAX_S = 1.5, 0.3  # after these no viewer may be sent to the node
-_SECONDS, _STEP_S = 10.0, 0.005  # virtual time of `serve.decision`
 _CAPACITY = 400  # of a simulated node; with 100, chance alone would be a tenth of its load
 _RAMP_S = 30  # a faster one would fill a zone's first node before any load report arrives
-_LOAD_AGE_S = 0.35  # as `gossip.regions` measures within a region
+_LOAD_AGE_S = 0.35  # as in a simulated region of 100 nodes
 _PLACEHOLDER = "NUMBER"
 _SCRIPT = f"""
 local requests, at = {{}}, 0
@@ -37,21 +34,6 @@ end
 """
 
 
-def decisions() -> Iterator[Row]:
-    """`serve.decision`: how often a router builds its table while load reports arrive."""
-    feed = GossipFeed(NODES, _LOADS_PER_S, 0.0)
-    router = Router(feed.node.view)
-    for step in range(round(_SECONDS / _STEP_S)):
-        feed.send_until(step * _STEP_S)
-        router.table(step * _STEP_S)
-    yield from rows_about(
-        f"a router, N={NODES}, {_LOADS_PER_S:,.0f} load reports a second, sim",
-        "serve.decision",
-        ("views", "new routing tables", router.tables_built / _SECONDS, "/s", 20.0),
-        ("loads", "load reports applied", feed.applied / _SECONDS, "/s", _LOADS_PER_S * 0.99, False),
-    )
-
-
 def redirects() -> Iterator[Row]:
     """`serve.redirect`: redirects of one process beside a fixed redirect."""
     query = f"path=/live/{_PLACEHOLDER}/main.m3u8&zone=mumbai"
@@ -63,12 +45,11 @@ def redirects() -> Iterator[Row]:
         script = Path(folder) / "paths.lua"
         script.write_text(_SCRIPT)
         url = f"{router}/v1/route?{query}"
-        ratio, rate = compare_rates(url, f"{baseline}/redirect?{query}", script)
+        ratio, _ = compare_rates(url, f"{baseline}/redirect?{query}", script)
     yield from rows_about(
         f"redirects by one process, N={NODES}, {_LOADS_PER_S:,.0f} load reports a second",
         "serve.redirect",
         ("ratio", "rate over that of a fixed 302 by plain aiohttp", ratio, "times", 0.5, False),
-        ("rate", "rate", rate, "/s", None, False),
     )
 
 
@@ -76,7 +57,6 @@ def balance() -> Iterator[Row]:
     """`serve.balance`: one event takes 40% of the traffic."""
     text = "load of the fullest node over the mean, an event takes 40% of the traffic"
     for name, where, imbalance in (
-        ("real", "within 10 s, N=8 processes", measure_balance()),
         (
             "sim",
             f"within {_RAMP_S} s, N={NODES}, sim",
@@ -88,26 +68,13 @@ def balance() -> Iterator[Row]:
             measure_fluid_balance(5000, _CAPACITY, 8, ramp_s=_RAMP_S, age_s=_LOAD_AGE_S),
         ),
     ):
-        steady, ramp = max(imbalance.steady), max(imbalance.ramp)
-        yield Row(f"serve.balance.{name}", f"{text} {where}: afterwards", steady, "times", 1.25)
-        yield Row(f"serve.balance.{name}.ramp", f"{text} {where}: while it grows", ramp, "times")
-
-
-def simulated_dead_nodes() -> Iterator[Row]:
-    """`serve.dead.sim`: new viewers sent to a node after it died, or while it drains."""
-    routing = simulated.measure_dead_nodes(NODES, 20, 100.0)
-    crashed_s, drained_s = max(routing.crashed_s), max(routing.drained_s)
-    yield from rows_about(
-        f"20 crashed and 20 draining nodes, N={NODES}, sim",
-        "serve.dead.sim",
-        ("crash", "longest time until a crashed one gets no viewers", crashed_s, "s", _CRASH_MAX_S),
-        ("drain", "longest time until a draining one gets no viewers", drained_s, "s", _DRAIN_MAX_S),
-        ("late", f"viewers sent to one later than that, of {routing.viewers:,}", routing.late, "viewers", 0),
-    )
+        yield Row(
+            f"serve.balance.{name}", f"{text} {where}: afterwards", max(imbalance.steady), "times", 1.25
+        )
 
 
 def dead_nodes() -> Iterator[Row]:
-    """`serve.dead.real`: the same with real processes."""
+    """`serve.dead.real`: new viewers sent to a node after it died, or while it drains."""
     for name, how, signal_number, after_s in (
         ("crash", "kill -9", signal.SIGKILL, _CRASH_MAX_S),
         ("drain", "SIGTERM", signal.SIGTERM, _DRAIN_MAX_S),

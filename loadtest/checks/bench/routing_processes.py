@@ -1,97 +1,22 @@
-"""Viewers who are routed by eight real nodes: how even the loads are, and who is sent to a node that ends."""
+"""Viewers who are routed by eight real nodes: who is sent to a node that ends."""
 
 import asyncio
 import random
 import signal
 import time
-from collections.abc import Sequence
 from typing import NamedTuple
 
 import aiohttp
 
 from loadtest.checks.bench.servers import run_server
-from loadtest.load.nodes.client import http_client, http_clients, known_loads, wait_until_joined
+from loadtest.load.nodes.client import http_client, wait_until_joined
 from loadtest.load.nodes.cluster import Node, run_nodes, zoned_settings
-from loadtest.simulations.gossip.viewers import BACKGROUND, EVENT, SESSION_S, Imbalance
 
 _NODES, _ZONES = 8, 2
-_CAPACITY = 100
-_RAMP_S, _STEADY_S = 10, 15
-_REQUEST_EVERY_S = 3.0  # of a viewer
-_EVENT_PATH = "/event/1000.m4s"
 _CLIENTS = 8
 _MEASURED_S = 4.0  # for each node that ends
 _BEFORE_S = 0.5
 _VICTIMS = 2
-
-
-def measure_balance() -> Imbalance:
-    """Fill 36% of the nodes, then let an event take 40% of the traffic within 10 s."""
-    settings = zoned_settings(_NODES, _ZONES, {"node.capacity": str(_CAPACITY)})
-    with run_server("plain_aiohttp") as origin, run_nodes(origin, settings) as nodes:
-        return asyncio.run(_measure_balance(nodes))
-
-
-async def _measure_balance(nodes: Sequence[Node]) -> Imbalance:
-    await wait_until_joined(nodes)
-    async with http_clients() as sessions:
-        viewers, total = _Viewers(sessions, nodes), _NODES * _CAPACITY
-        await viewers.arrive(total * BACKGROUND / _RAMP_S, 0.0, _RAMP_S)
-        background_per_s, event_per_s = total * BACKGROUND / SESSION_S, total * EVENT / _RAMP_S
-        arrivals_per_s = background_per_s + event_per_s
-        ramp = await viewers.arrive(arrivals_per_s, event_per_s / arrivals_per_s, _RAMP_S)
-        arrivals_per_s = total * (BACKGROUND + EVENT) / SESSION_S
-        steady = await viewers.arrive(arrivals_per_s, EVENT / (BACKGROUND + EVENT), _STEADY_S)
-        await viewers.leave()
-    return Imbalance(tuple(ramp), tuple(steady))
-
-
-class _Viewers:
-    """Viewers who stay at the node to which they are redirected."""
-
-    def __init__(self, sessions: Sequence[aiohttp.ClientSession], nodes: Sequence[Node]) -> None:
-        self._sessions = sessions
-        self._nodes = nodes
-        self._rng = random.Random(1)
-        self._tasks = set[asyncio.Task[None]]()
-
-    async def arrive(self, per_s: float, event_share: float, seconds: float) -> list[float]:
-        """Let viewers arrive; the largest load over the mean at the end of each second."""
-        imbalances, start, count = list[float](), time.monotonic(), 0
-        while (passed_s := time.monotonic() - start) < seconds:
-            while count < passed_s * per_s:
-                count += 1
-                path = _EVENT_PATH if self._rng.random() < event_share else _channel_path(self._rng)
-                task = asyncio.create_task(self._watch(path))
-                self._tasks.add(task)
-                task.add_done_callback(self._tasks.discard)
-            if passed_s >= len(imbalances) + 1:
-                loads = (await known_loads(self._sessions[0], self._nodes[0])).values()
-                imbalances.append(max(loads) * len(loads) / max(1e-9, sum(loads)))
-            await asyncio.sleep(0.01)
-        return imbalances
-
-    async def leave(self) -> None:
-        """End all sessions."""
-        tasks = list(self._tasks)
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
-
-    async def _watch(self, path: str) -> None:
-        """One session: request a route, then the same segment again and again."""
-        rng = self._rng
-        session = rng.choice(self._sessions)
-        session_id, zone = f"{rng.getrandbits(64):x}", f"zone-{rng.randrange(_ZONES)}"
-        end = time.monotonic() + rng.expovariate(1 / SESSION_S)
-        url = await _request_route(session, rng.choice(self._nodes), path, zone, session_id)
-        while url and time.monotonic() < end:
-            try:
-                async with session.get(url) as response:
-                    await response.read()
-            except aiohttp.ClientError, TimeoutError, OSError:
-                return
-            await asyncio.sleep(_REQUEST_EVERY_S * rng.uniform(0.9, 1.1))
 
 
 class RouteRequest(NamedTuple):

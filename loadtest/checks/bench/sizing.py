@@ -1,4 +1,4 @@
-"""The figures of capacity in docs/sizing.md and the README, extrapolated from the benchmarks."""
+"""The figures of capacity in docs/sizing.md and the README, from the loads that `limits` has run."""
 
 import json
 import math
@@ -7,36 +7,30 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
-from loadtest.simulations.match.capacity import plain_kbps, two_digits, viewers_of_node
-
-_STORE = Path(__file__).resolve().parents[3] / "docs/benchmarks.json"
-# Of the cores. A node refuses viewers from 80% on, and its load varies from second to second, so a load that needs
-# 80% on average is not served in full. `serve.limits` checks this share.
-_PLANNED_SHARE = 0.6
-_CORES = 16
-_BITRATES_KBPS = (1000, 2000, 4000, 8000)
-_README_KBPS = 2000
-_PARTS_KBPS = 2000  # of `serve.viewers.parts`
-_LIVE, _PAID, _PARTS = (f"serve.viewers.{kind}.time" for kind in ("live.cmcd", "paid.live", "parts"))
-_TLS, _MOST = "serve.tls.http2.core", "serve.viewers.most.viewers"
-# What is limited, and the row with the microseconds that one takes in each second.
-_LIMITS = {
-    "renditions.worker": ("watched renditions for each worker process", "serve.misses.live.workers"),
-    "renditions.main": (
-        "watched renditions for each node, by its main process",
-        "serve.misses.renditions.main",
-    ),
-    "misses": ("misses of 1 MiB a second for each worker process", "serve.misses.cost.large.workers"),
-    "sessions.unsigned": ("new sessions a second for each core", "serve.viewers.sessions.unsigned.time"),
-    "sessions.paid": ("the same in a [paid match](paid-match.md)", "serve.viewers.paid.sessions.time"),
-}
+CORES = 0.5  # of the CPU limit
+MAIN_CORES = 0.05  # the workers need about ten times as much for the same renditions
+# Of the limit. A node refuses viewers from 80% on, and its load varies from second to second.
+PLANNED_SHARE = 0.6
 COLUMNS = {
-    "plain": "without TLS",
-    "tls": "with TLS",
-    "paid": "TLS, paid match",
-    "parts": "TLS, low-latency HLS",
+    "balancer": "balancer with TLS",
+    "plain": "node behind it",
+    "tls": "node with TLS of its own",
+    "paid": "node behind it, paid match",
+    "parts": "node behind it, low-latency HLS",
 }
-SIZING_IDS = [_LIVE, _PAID, _PARTS, _TLS, _MOST, "serve.nginx.rate", *(id_ for _, id_ in _LIMITS.values())]
+_ALL_KBPS = (250, 1000, 2000, 8000)
+_USUAL_KBPS = 2000
+BITRATES_KBPS = dict.fromkeys(COLUMNS, _ALL_KBPS) | dict.fromkeys(("paid", "parts"), (_USUAL_KBPS,))
+LIMITS = {
+    "renditions.worker": "watched renditions, in a worker process",
+    "renditions.main": "watched renditions, in the main process",
+    "misses": "misses of 1 MiB a second, in a worker process",
+    "sessions.unsigned": "new sessions a second",
+    "sessions.cdn": "new sessions a second, of which another CDN gets a tenth",
+    "sessions.paid": "new sessions a second in a paid match",
+}
+_STORE = Path(__file__).resolve().parents[3] / "docs/benchmarks.json"
+_EXAMPLE_CORES = 16
 _BLOCK = re.compile(r"(<!-- make bench: ([\w-]+) -->\n).*?(<!-- end -->)", re.DOTALL)
 
 Values = Mapping[str, float]
@@ -48,8 +42,8 @@ def stored_values() -> Values:
 
 
 def sizing_machines(entries: Iterable[Mapping[str, Any]]) -> str:
-    """The processors on which the costs were measured, from the entries of benchmarks.json."""
-    machines = {one["machine"].partition(", Python")[0] for one in entries if one["id"] in SIZING_IDS}
+    """The processors on which the loads ran, from the entries of benchmarks.json."""
+    machines = {one["machine"].partition(", Python")[0] for one in entries if one["id"].startswith("sizing.")}
     return " and ".join(sorted(machines))
 
 
@@ -63,50 +57,50 @@ def with_sizing(page: str, values: Values, machines: str) -> str:
     return _BLOCK.sub(lambda match: f"{match[1]}{blocks[match[2]]}\n{match[3]}", page)
 
 
-def scaled_limit(values: Values, name: str, cores: float) -> int:
-    """A figure of the table of limits, which is for a whole core, scaled to so many cores."""
-    return math.ceil(cores * two_digits(1e6 * _PLANNED_SHARE / values[_LIMITS[name][1]]))
-
-
 def scaled_viewers(values: Values, column: str, kbps: int, cores: float) -> int:
-    """A figure of the table of viewers, scaled to so many cores."""
-    return math.ceil(cores / _CORES * _columns(values, kbps)[list(COLUMNS).index(column)])
+    """A figure of the table of viewers, scaled to so many cores; 0 if no run was without a fault."""
+    return _scaled(values, f"sizing.viewers.{column}", str(kbps), cores / CORES)
 
 
-def _columns(values: Values, kbps: int) -> list[int]:
-    """Viewers without TLS, with it, in a paid match, and with low latency."""
-    plain, tls = plain_kbps(values), 1e6 * values[_TLS]
-    parts_us = values[_PARTS] - 1e6 * _PARTS_KBPS / plain  # that measurement includes the bytes
-    kinds = ((values[_LIVE], plain), (values[_LIVE], tls), (values[_PAID], tls), (parts_us, tls))
-    return [
-        viewers_of_node(_CORES, requests_us, kbps / core_kbps, _PLANNED_SHARE)
-        for requests_us, core_kbps in kinds
-    ]
+def _scaled(values: Values, name: str, end: str, factor: float) -> int:
+    """Rounded down to two digits, so that it promises no more than was run."""
+    if values.get(f"{name}.faults", 1) or f"{name}.{end}" not in values:
+        return 0
+    load = math.floor(factor * values[f"{name}.{end}"])
+    step: int = 10 ** max(0, len(str(load)) - 2)
+    return load // step * step
+
+
+def _cell(figure: int) -> str:
+    return f"{figure:,}" if figure else "-"
 
 
 def _viewers(values: Values, machines: str) -> str:
-    lines = [
-        f"Live viewers of a node with nginx and {_CORES} cores:",
-        "",
-        "| bitrate | without TLS | with TLS | network for these | TLS, paid match | TLS, low-latency HLS |",
-        "| ---: | ---: | ---: | ---: | ---: | ---: |",
-    ]
-    for kbps in _BITRATES_KBPS:
-        plain, tls, paid, parts = _columns(values, kbps)
-        network = f"{two_digits(tls * kbps / 1e6)} Gb/s"
-        lines.append(f"| {kbps // 1000} Mb/s | {plain:,} | {tls:,} | {network} | {paid:,} | {parts:,} |")
-    most = f"The largest real run had {values[_MOST]:,.0f} viewers at 64 kb/s, on cores that also ran their players."
-    return "\n".join([*lines, "", f"These figures are extrapolated from {machines}. {most}"])
+    lines = [f"| bitrate | {' | '.join(COLUMNS.values())} |", "| ---: " * (1 + len(COLUMNS)) + "|"]
+    for kbps in _ALL_KBPS:
+        cells = (_cell(scaled_viewers(values, column, kbps, 1)) for column in COLUMNS)
+        lines.append(f"| {kbps / 1000:g} Mb/s | {' | '.join(cells)} |")
+    method = (
+        f"Half of each figure was run on half a core, without a late segment. The machine had {machines}."
+    )
+    return "\n".join([*lines, "", method])
 
 
 def _limits(values: Values) -> str:
-    rows = (f"| {what} | {scaled_limit(values, name, 1):,} |" for name, (what, _) in _LIMITS.items())
-    return "\n".join(["| limit | reached at about |", "| --- | ---: |", *rows])
+    lines = ["| limit | for each core |", "| --- | ---: |"]
+    for name, what in LIMITS.items():
+        cores = MAIN_CORES if name == "renditions.main" else CORES
+        lines.append(f"| {what} | {_cell(_scaled(values, f'sizing.{name}', 'load', 1 / cores))} |")
+    return "\n".join(lines)
 
 
 def _example(values: Values, machines: str) -> str:
-    plain, tls, *_ = _columns(values, _README_KBPS)
+    run, scaled = (
+        [_cell(scaled_viewers(values, column, _USUAL_KBPS, cores)) for column in ("plain", "balancer")]
+        for cores in (CORES, _EXAMPLE_CORES)
+    )
     return (
-        f"Extrapolated from {machines}, a node with nginx and {_CORES} cores serves about {tls:,} live viewers "
-        f"at {_README_KBPS // 1000} Mb/s with TLS,\nand {plain:,} without."
+        f"Limited to half a core each, a node with nginx served {run[0]} live viewers at {_USUAL_KBPS // 1000} Mb/s, "
+        f"and its balancer {run[1]} with TLS ({machines}).\n"
+        f"Extrapolated to {_EXAMPLE_CORES} cores, which nobody has run, that is {scaled[0]} and {scaled[1]}."
     )

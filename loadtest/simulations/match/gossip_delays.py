@@ -20,7 +20,7 @@ def measured_delays(view_age_s: float | None = None) -> GossipDelays:
     rows = measured()
     return GossipDelays(
         view_age_s=rows["gossip.load-age.300.100ms.p95"] / 1000 if view_age_s is None else view_age_s,
-        death_s=rows["gossip.crash.serving.shunned.p99"],
+        death_s=rows["gossip.crash.serving.shunned"],
         cut_s=rows["gossip.partition.300.declared"],
         heal_s=rows["gossip.partition.300.closed"],
     )

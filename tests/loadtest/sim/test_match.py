@@ -16,7 +16,6 @@ from edge.demo.cities import CITIES
 from edge.model import Load, Status
 from edge.state.reports import Report
 from edge.state.view import ClusterView, NodeView
-from loadtest.checks.bench import match as rows
 from loadtest.load.report.files import holds
 from loadtest.load.scenario.load import FOLDER, load, names
 from loadtest.simulations.match.command import sim_command
@@ -186,13 +185,6 @@ def test_command_writes_a_report_and_fails_if_an_expectation_is_missed(tmp_path)
     result = CliRunner().invoke(sim_command, [str(tmp_path / "strict.toml"), *options])
     assert result.exit_code == 1
     assert "MISSED" in result.output
-
-
-def test_benchmark_rows_of_a_match(monkeypatch):
-    match = rows.MeasuredMatch(create_report(played("toss-to-toss"), DAY), 301.0)
-    monkeypatch.setattr(rows, "measure_match", lambda: match)
-    assert [row.holds for row in rows.hits()] == [True]
-    assert {row.id: row.holds for row in rows.final()} == {"scale.final": None, "scale.final.missed": True}
 
 
 def egress_by_s(name):

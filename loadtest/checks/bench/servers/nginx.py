@@ -58,29 +58,23 @@ def create_certificate(folder: Path, *addresses: str) -> Certificate:
 
 
 @contextmanager
-def same_without_edge(
-    origin: str, folder: Path, certificate: Certificate | None = None
-) -> Iterator[RunningNginx]:
+def same_without_edge(origin: str, folder: Path) -> Iterator[RunningNginx]:
     """The configuration that `edge nginx-config` writes, but with the origin in place of `edge`, and no access log."""
     port = reserve_port()
     settings = nginx_settings(folder) | {"node.name": "bench", "public.bind": f"127.0.0.1:{port}"}
-    if certificate:
-        settings |= certificate.settings
     lines = render(load(Source.flags(settings | {"cache.origin": origin}))).splitlines()
     config = "\n".join(line for line in lines if not line.lstrip().startswith("access_log /"))
     config = re.sub(r"unix:\S+\.sock", origin.removeprefix("http://"), config)  # of the workers
     (shared := SharedFolder(folder)).flags.mkdir(parents=True, exist_ok=True)
     FlagFiles(shared).vouch(time.time(), _HOUR_S)
     with run_nginx(config, folder) as program:
-        yield RunningNginx(f"http{'s' if certificate else ''}://127.0.0.1:{port}", program)
+        yield RunningNginx(f"http://127.0.0.1:{port}", program)
 
 
 @contextmanager
-def minimal_cache(
-    origin: str, folder: Path, certificate: Certificate | None = None
-) -> Iterator[RunningNginx]:
+def minimal_cache(origin: str, folder: Path) -> Iterator[RunningNginx]:
     """The shortest configuration that caches."""
-    with _run_minimal(folder, origin=origin, certificate=certificate) as running:
+    with _run_minimal(folder, origin=origin) as running:
         yield running
 
 
@@ -116,7 +110,6 @@ def _run_minimal(
     *,
     origin: str = "",
     for_misses: bool = False,
-    certificate: Certificate | None = None,
 ) -> Iterator[RunningNginx]:
     port = reserve_port()
     template = Template(_MINIMAL.read_text("utf-8"))
@@ -125,7 +118,6 @@ def _run_minimal(
         port=port,
         origin=origin,
         for_misses=for_misses,
-        certificate=certificate,
     )
     with run_nginx(config, folder) as program:
-        yield RunningNginx(f"http{'s' if certificate else ''}://127.0.0.1:{port}", program)
+        yield RunningNginx(f"http://127.0.0.1:{port}", program)

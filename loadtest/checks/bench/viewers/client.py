@@ -1,11 +1,13 @@
-"""The HTTP client of one viewer. With aiohttp's, viewers would need far more processor time than the servers."""
+"""The HTTP client of one viewer. Thousands of new sessions a second need one that costs even less than libcurl."""
 
 import asyncio
 import gzip
-import ssl
 import time
+from pathlib import Path
 from typing import NamedTuple, cast
 from urllib.parse import urljoin
+
+from edge.player.access import Access, Ticket
 
 _TIMEOUT_S = 10.0
 _IDLE_S = 60.0  # servers close a connection soon after, perhaps just when a request is sent
@@ -97,10 +99,9 @@ def _without_chunks(data: bytes) -> bytes:
 
 
 class Client:
-    """A browser with a loopback address of its own. With `tls`, all its connections use TLS."""
+    """A browser with a loopback address of its own."""
 
-    def __init__(self, address: str, tls: ssl.SSLContext | None = None) -> None:
-        self._tls = tls
+    def __init__(self, address: str) -> None:
         self._address = address
         self._all: list[_Connection] = []
         self._idle: dict[
@@ -144,7 +145,28 @@ class Client:
                 return connection
         address, _, port = host.partition(":")
         _, connection = await asyncio.get_running_loop().create_connection(
-            _Connection, address, int(port), local_addr=(self._address, 0), ssl=self._tls
+            _Connection, address, int(port), local_addr=(self._address, 0)
         )
         self._all = [*(one for one in self._all if one.transport), connection]
         return connection
+
+
+class TlsClient(Client):
+    """The same with TLS and HTTP/2, which libcurl provides."""
+
+    def __init__(self, address: str, ca_file: Path) -> None:
+        super().__init__(address)
+        self._curl = Ticket(Access(ca_file=str(ca_file), http2=True), 0, address=address).create_client(())
+
+    async def get(self, url: str, fields: str = "", *, keeps_body: bool = True) -> tuple[str, bytes]:
+        """See `Client`."""
+        self.requests += 1
+        response = await self._curl.get(url, (_BROWSER + fields).splitlines(), is_media=not keeps_body)
+        self.first_answer = self.first_answer or (response.status, time.monotonic())
+        if response.problem or response.status >= 300:
+            raise ConnectionError(response.problem or f"status {response.status}")
+        return response.url, response.body
+
+    def close(self) -> None:
+        """Close all connections."""
+        self._curl.close()

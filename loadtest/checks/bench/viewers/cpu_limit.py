@@ -1,6 +1,5 @@
 """Limits the processor time of processes with a control group of version 1 or 2, as a container's limit does."""
 
-import statistics
 import time
 import uuid
 from collections.abc import Iterable, Iterator
@@ -64,20 +63,7 @@ class Usage:
         self._processes = processes
         self._began = time.monotonic()
         self._before_us = used_us(processes)
-        self._before_idle_s = _idle_s()
 
     def cores(self) -> float:
         """What the processes have used on average."""
         return (used_us(self._processes) - self._before_us) / 1e6 / (time.monotonic() - self._began)
-
-    def figures(self, limit_cores: float) -> list[tuple[str, str, float, str]]:
-        """For `rows_about`. They show whether the limit or the machine was the bottleneck."""
-        idle_share = (_idle_s() - self._before_idle_s) / (time.monotonic() - self._began)
-        return [
-            ("used", "share of the CPU limit that was used", 100 * self.cores() / limit_cores, "%"),
-            ("machine", "load of the whole machine", 100 * (1 - idle_share), "%"),
-        ]
-
-
-def _idle_s() -> float:
-    return statistics.fmean(core.idle + core.iowait for core in psutil.cpu_times(percpu=True))

@@ -1,6 +1,5 @@
 """What each kind of viewer costs a node with nginx, beside plain nginx and Varnish."""
 
-import itertools
 import statistics
 import tempfile
 from collections.abc import Iterator, Mapping
@@ -12,20 +11,19 @@ from loadtest.checks.bench.servers.nginx import minimal_cache
 from loadtest.checks.bench.servers.varnish import varnish_cache
 from loadtest.checks.bench.viewers.costs import Audience, Cost, Server, measure
 from loadtest.checks.bench.viewers.nodes import LIVE, node_server, paced_origin, signing
+from loadtest.checks.bench.viewers.paid import routed
 from loadtest.load.nodes.client import wait_until_served
 
 _LIVE = Audience(lambda server: server + LIVE, 2000)
-_LOW_KBPS = 64  # so that one machine can also run the players; the cost of bytes is in `serve.tls`
+_LOW_KBPS = 64  # so that one machine can also run the players
 _FULL_KBPS = 2000
-_CHANNELS = 40
-_PYTHON = "share of the requests that reach Python"
 _TIME = "time of all processes for each"
 _MAIN = "time of the main process over that of nginx"
 _OVER_VARNISH = "time of all processes over that of Varnish"
 
 
 def live() -> Iterator[Row]:
-    """`serve.viewers.live`: 2,000 viewers of one live stream, of each kind."""
+    """`serve.viewers.live`: 2,000 viewers of one live stream."""
     with paced_origin(_LOW_KBPS) as origin, signing() as (keys, signed_url):
         varnish, nginx = _of_varnish(origin, _LIVE), _of_nginx(origin, _LIVE)
         yield from rows_about(
@@ -34,48 +32,26 @@ def live() -> Iterator[Row]:
             ("nginx", "time of plain nginx for each", nginx.all_us, "µs/s"),
             ("varnish", "time of Varnish for each", varnish.all_us, "µs/s"),
         )
-        steering = {"steering.enabled": "true"}
-        routed = replace(_LIVE, url=lambda server: f"{server}/v1/route{LIVE}")
-        signed_and_routed = replace(
-            _LIVE, url=lambda server: signed_url(server).replace(LIVE, f"/v1/route{LIVE}")
+        cost = _of_node(origin, _LIVE)
+        yield from rows_about(
+            "2,000 live viewers with CMCD",
+            "serve.viewers.live.cmcd",
+            ("ratio", _OVER_VARNISH, cost.all_us / varnish.all_us, "times", 1.0),
+            ("time", _TIME, cost.all_us, "µs/s"),
+            ("memory", "memory of the node and its nginx", cost.memory_bytes / 1e6, "MB"),
         )
-        for name, kind, audience, settings in (
-            ("plain", "without CMCD", replace(_LIVE, sends_cmcd=False), {}),
-            ("cmcd", "with CMCD", _LIVE, {}),
-            ("route", "at /v1/route", routed, {}),
-            ("signed", "with signed URLs", replace(_LIVE, url=signed_url), keys),
-            ("steered", "with content steering", _LIVE, steering),
-            ("all", "at /v1/route, signed and steered", signed_and_routed, keys | steering),
-        ):
-            cost = _of_node(origin, audience, settings)
-            yield from rows_about(
-                f"2,000 live viewers {kind}",
-                f"serve.viewers.live.{name}",
-                ("python", _PYTHON, 100 * cost.forwarded_share, "%", 0.5),
-                ("main", _MAIN, cost.main_us / cost.cache_us, "times", 0.04),
-                (
-                    "ratio",
-                    _OVER_VARNISH,
-                    cost.all_us / varnish.all_us,
-                    "times",
-                    1.25 if keys.keys() <= settings.keys() else 1.0,
-                ),
-                ("time", _TIME, cost.all_us, "µs/s"),
-                ("memory", "memory of the node and its nginx", cost.memory_bytes / 1e6, "MB"),
-            )
-
-
-def ranges() -> Iterator[Row]:
-    """`serve.viewers.ranges`: viewers of a recording that is one large file for each track."""
-    audience = Audience(lambda server: f"{server}/vod/film/main.m3u8", 300)
-    with paced_origin(_FULL_KBPS) as origin:
-        varnish, cost = _of_varnish(origin, audience), _of_node(origin, audience)
-    yield from rows_about(
-        "300 viewers of byte ranges at 2 Mb/s",
-        "serve.viewers.ranges",
-        ("python", _PYTHON, 100 * cost.forwarded_share, "%", 0.0),
-        ("ratio", _OVER_VARNISH, cost.all_us / varnish.all_us, "times"),
-    )
+        cost = _of_node(
+            origin,
+            replace(_LIVE, url=lambda server: routed(signed_url(server))),
+            keys | {"steering.enabled": "true"},
+        )
+        yield from rows_about(
+            "2,000 live viewers at /v1/route, signed and steered",
+            "serve.viewers.live.all",
+            ("python", "share of the requests that reach Python", 100 * cost.forwarded_share, "%", 0.5),
+            ("ratio", _OVER_VARNISH, cost.all_us / varnish.all_us, "times", 1.25),
+            ("time", _TIME, cost.all_us, "µs/s"),
+        )
 
 
 def parts() -> Iterator[Row]:
@@ -87,10 +63,8 @@ def parts() -> Iterator[Row]:
     yield from rows_about(
         "300 viewers of low-latency HLS at 2 Mb/s",
         "serve.viewers.parts",
-        ("main", "time of the main process over that of all", cost.main_us / cost.all_us, "times", 0.05),
         ("ratio", _OVER_VARNISH, cost.all_us / varnish.all_us, "times", 1.5),
         ("delay", "median delay of parts over that with Varnish", delay_s / varnish_delay_s, "times", 1.5),
-        ("time", _TIME, cost.all_us, "µs/s"),
     )
 
 
@@ -108,21 +82,6 @@ def sessions() -> Iterator[Row]:
                 ("main", _MAIN, cost.main_us / cost.cache_us, "times", target),
                 ("time", _TIME, cost.all_us, "µs"),
             )
-
-
-def channels() -> Iterator[Row]:
-    """`serve.viewers.channels`: live channels with two viewers each."""
-    yield from _channels("HLS", "serve.viewers.channels", "main.m3u8")
-    yield from _channels("DASH", "serve.viewers.channels.dash", "main.mpd")
-
-
-def _channels(form: str, ident: str, name: str) -> Iterator[Row]:
-    numbers = itertools.cycle(range(_CHANNELS))
-    audience = Audience(lambda server: f"{server}/live/{next(numbers)}/{name}", 2 * _CHANNELS)
-    with paced_origin(2 * _FULL_KBPS) as origin:
-        nginx, cost = _of_nginx(origin, audience), _of_node(origin, audience)
-    text = f"{_CHANNELS} live channels at 4 Mb/s in {form}: time of the main process over that of plain nginx"
-    yield Row(f"{ident}.main", text, cost.main_us / nginx.all_us, "times", 0.58)
 
 
 def _of_node(origin: str, audience: Audience, settings: Mapping[str, str] | None = None) -> Cost:

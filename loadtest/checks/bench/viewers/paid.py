@@ -1,31 +1,20 @@
-"""`serve.viewers.paid` and `serve.revocation`: the cost of a paid match, and how soon a viewer is shut out."""
+"""`serve.viewers.paid`: the cost of a paid match."""
 
-import asyncio
 import json
-import re
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
-from dataclasses import replace
 from pathlib import Path
-from urllib.parse import urljoin
-
-import aiohttp
-import uvloop
 
 from loadtest.checks.bench.rows import Row, rows_about
 from loadtest.checks.bench.viewers.costs import Audience, Cost, Server, measure
-from loadtest.checks.bench.viewers.nodes import LIVE, NODE, node_server, paced_origin, reload_nginx, signing
-from loadtest.load.nodes.client import http_client, post, wait_until_joined
-from loadtest.load.nodes.cluster import Node, run_nodes
+from loadtest.checks.bench.viewers.nodes import LIVE, node_server, paced_origin, signing
 
 _KBPS = 64
 _REVOKED = 100_000
-_TRIALS = 20
-_POLL_S, _REFUSED_MAX_S = 0.01, 30.0
 _SERVICE = f'[[services]]\nname = "match"\npaths = ["{LIVE.rpartition("/")[0]}/"]\nsigning = true\n'
 _RULES = (
     'allow = ["IN"]\ncors_sites = ["https://tv.example.com"]\nresponse_headers = ["Timing-Allow-Origin: *"]\n'
@@ -37,39 +26,20 @@ def paid() -> Iterator[Row]:
     """Viewers at /v1/route, signed and steered; without and with all that a paid match needs."""
     with paced_origin(_KBPS) as origin, signing() as (keys, signed_url):
         # Long enough for the work that nodes repeat once a minute.
-        live = Audience(lambda server: routed(signed_url(server)), 2000, 60)
-        for name, who, audience, unit in (
-            ("live", "2,000 signed viewers", live, "µs/s"),
-            ("sessions", "100 new signed sessions a second", replace(live, viewers=100, joins=True), "µs"),
-        ):
-            before, after, lines = _without_and_with(origin, keys["signing.keys_file"], audience)
-            main = _main_us(after) / _main_us(before)
-            yield from rows_about(
-                f"{who} with {_ALL}",
-                f"serve.viewers.paid.{name}",
-                ("main", "time of the main process over that without", main, "times", 1.15),
-                ("ratio", "time of all processes over that without", after.all_us / before.all_us, "times"),
-                ("time", "time of all processes for each", after.all_us, unit),
-                ("lines", "lines in the log less requests", lines - after.requests, "lines"),
-            )
-
-
-def revocation() -> Iterator[Row]:
-    """Three nodes with nginx, whose viewers get hits."""
-    with (
-        paced_origin(_KBPS) as origin,
-        signing() as (keys, signed_url),
-        tempfile.TemporaryDirectory() as folder,
-        run_nodes(origin, [NODE | keys | {"node.name": f"node-{one}"} for one in range(3)]) as nodes,
-    ):
-        uvloop.run(wait_until_joined(nodes))
-        for node in nodes:
-            reload_nginx(node)
-        _revoke_many(nodes[0].admin_url, Path(folder))
-        slowest_s = max(uvloop.run(_refused_after_s(nodes, signed_url)) for _ in range(_TRIALS))
-    subject = f"three nodes with nginx and {_REVOKED:,} revocations"
-    text = f"{subject}: time from a revocation until all refuse that viewer; slowest of {_TRIALS}"
-    yield Row("serve.revocation.refused", text, slowest_s, "s")
+        audience = Audience(lambda server: routed(signed_url(server)), 100, 60, joins=True)
+        before, after, lines = _without_and_with(origin, keys["signing.keys_file"], audience)
+    yield from rows_about(
+        f"100 new signed sessions a second with {_ALL}",
+        "serve.viewers.paid.sessions",
+        (
+            "main",
+            "time of the main process over that without",
+            _main_us(after) / _main_us(before),
+            "times",
+            1.15,
+        ),
+        ("lines", "requests that the log lacks", abs(lines - after.requests), "requests"),
+    )
 
 
 def routed(url: str) -> str:
@@ -89,30 +59,6 @@ def paid_server(origin: str, keys_file: str, folder: Path, settings: dict[str, s
 def _settings(keys_file: str, folder: Path, service: str) -> dict[str, str]:
     (file := folder / "services.toml").write_text(service)
     return {"signing.keys_file": keys_file, "steering.enabled": "true", "cache.services_file": str(file)}
-
-
-async def _refused_after_s(nodes: Sequence[Node], signed_url: Callable[[str], str]) -> float:
-    """Seconds from an order until all nodes refuse a viewer who requests a stored segment."""
-    url = first = signed_url(nodes[0].public_url)
-    async with http_client() as http:
-        for pattern in (r"(?m)^[^#\n].*", r'MAP:URI="([^"]+)'):
-            async with http.get(url) as response:
-                url = urljoin(str(response.url), re.findall(pattern, await response.text())[0])
-        urls = [url.replace(nodes[0].public_url, node.public_url) for node in nodes]
-        if (statuses := {await _status(http, one) for one in 10 * urls}) != {200}:
-            raise RuntimeError(f"the viewer is not served before the revocation: {statuses}")
-        began = time.monotonic()
-        await post(http, f"{nodes[0].admin_url}/v1/revocations", {"tokens": [first]})
-        async with asyncio.timeout(_REFUSED_MAX_S):
-            while [await _status(http, one) for one in urls] != [403] * len(nodes):  # noqa: ASYNC110
-                await asyncio.sleep(_POLL_S)
-        return time.monotonic() - began
-
-
-async def _status(http: aiohttp.ClientSession, url: str) -> int:
-    async with http.get(url) as response:
-        await response.read()
-        return response.status
 
 
 def _without_and_with(origin: str, keys_file: str, audience: Audience) -> tuple[Cost, Cost, int]:

@@ -5,18 +5,18 @@ import itertools
 import math
 import random
 import re
-import ssl
 import time
 import uuid
 from collections import Counter, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from pathlib import Path
 from urllib.parse import quote, urljoin
 
 import orjson
 
 from loadtest.checks.bench.servers.paced_origin import FILM_SEGMENTS, PART_S, PARTS, SEGMENT_S
-from loadtest.checks.bench.viewers.client import Client
+from loadtest.checks.bench.viewers.client import Client, TlsClient
 
 _BUFFER_S = 3 * SEGMENT_S  # a segment that arrives so long after it was published stalls its player
 _HOLD_BACK_S = 3 * PART_S  # the same for a part
@@ -62,9 +62,8 @@ class Players:
         url: gives the address of the multivariant playlist for each player.
         sends_cmcd: whether their queries have CMCD data.
         leave_at_once: they leave after their first segments.
-        network: selects their addresses; groups in different processes need different ones.
         tracks: that they play; v for video, a for audio.
-        tls: for URLs with https.
+        ca_file: for URLs with https.
     """
 
     def __init__(
@@ -73,15 +72,14 @@ class Players:
         *,
         sends_cmcd: bool = True,
         leave_at_once: bool = False,
-        network: int = 0,
         tracks: str = "va",
-        tls: ssl.SSLContext | None = None,
+        ca_file: Path | None = None,
     ) -> None:
-        self._tls = tls
+        self._ca_file = ca_file
         self.results = Results()
         self._url, self._sends_cmcd, self._leave_at_once = url, sends_cmcd, leave_at_once
         self._sessions: dict[asyncio.Task[None], Client] = {}
-        self._network, self._tracks, self._past_requests = network, tracks, 0
+        self._tracks, self._past_requests = tracks, 0
 
     @property
     def requests(self) -> int:
@@ -96,7 +94,8 @@ class Players:
             if (wait_s := began + within_s * started / count - time.monotonic()) > 0:
                 await asyncio.sleep(wait_s)
             number = next(_numbers)
-            client = Client(f"127.{1 + self._network}.{number // 254 % 256}.{1 + number % 254}", self._tls)
+            address = f"127.1.{number // 254 % 256}.{1 + number % 254}"
+            client = TlsClient(address, self._ca_file) if self._ca_file else Client(address)
             session = _Session(client, self.results, self._sends_cmcd, self._leave_at_once)
             task = asyncio.create_task(session.watch(self._url(), self._tracks))
             self._sessions[task] = client
