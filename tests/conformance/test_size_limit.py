@@ -1,7 +1,4 @@
-"""The files stay within the configured size while 20 times as much is requested.
-
-`make bench ROWS=serve.churn` measures the same with 10 GB.
-"""
+"""The files stay within the configured size while 20 times as much is requested."""
 
 import asyncio
 import logging

@@ -126,7 +126,6 @@ def test_log_stays_small_although_nginx_never_pauses(log, monkeypatch, lines):
 
 
 def test_more_viewers_than_a_node_has_make_no_longer_report(log, monkeypatch):
-    """`serve.viewers.count` does the same with 500,000."""
     monkeypatch.setattr(counting.time, "monotonic", lambda: 1.0)
     viewers = [
         (f"/vod/{number % 2000}/1.m4s", f"10.0.{number // 8}", str(uuid.UUID(int=number)))

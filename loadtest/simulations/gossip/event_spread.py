@@ -1,4 +1,4 @@
-"""How fast an urgent event reaches all nodes, and what that costs (`gossip.urgent`)."""
+"""How fast an urgent event reaches all nodes, and what that costs."""
 
 import random
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Nodes that are declared unreachable although they are there (`gossip.false`)."""
+"""Nodes that are declared unreachable although they are there."""
 
 from typing import NamedTuple
 
