@@ -40,11 +40,11 @@ ZONE_WAIT_S = 2.0  # a pod appears in the EndpointSlices about a second after it
 DELETED_S = 60.0  # a deletion confirms suspicions for this time
 DELETED_MAX = 1024
 FLUSH_S = 1.0  # for sending the last Events at shutdown
+LOSS_MIN_S = 2.0  # a slow pod, or old gossip after a cut, makes nodes seem lost for a moment
+_PARTITION = ""  # beside the names of zones
 # The reason of the Kubernetes Event, by the kind of a node's event and whether that is urgent.
 _REASONS = {
     ("conflict", True): "NameConflict",
-    ("partition", True): "Partition",
-    ("healed", False): "PartitionOver",
     ("zone-address", True): "ZoneAddressDead",
     ("zone-address", False): "ZoneAddressBack",
     ("origin", True): "OriginDown",
@@ -72,7 +72,7 @@ class Kubernetes:
         self._node: AttachedNode | None = None
         self._orders: OrdersConfigMap | None = None
         self._deleted: dict[Address, float] = {}  # time of deletion, in this order
-        self._lost_zones: set[str] = set()
+        self._losses: dict[str, asyncio.TimerHandle] = {}  # by zone; each writes its Event when it has lasted
         self.pods = ServicePods(host, config.node_name)
         self.watch = SliceWatcher(api, config.service, self.pods, self._on_pods_changed)
         self.event_writer = EventWriter(api.create_event, self._pod)
@@ -117,6 +117,8 @@ class Kubernetes:
 
     async def close(self) -> None:
         """Send the last Events, for up to `FLUSH_S`, and stop."""
+        for timer in self._losses.values():
+            timer.cancel()
         await self.event_writer.flush(FLUSH_S)
         await self.tasks.stop()
 
@@ -153,7 +155,11 @@ class Kubernetes:
         is_urgent = isinstance(event, UrgentEvent)
         if reason := _REASONS.get((event.kind, is_urgent)):
             self.write(reason, event.text, "Warning" if is_urgent else "Normal")
-        may_be_back = self._lost_zones and event.kind in ("alive", "joined")
+        elif event.kind == "partition":
+            self._begin_loss(_PARTITION, "Partition", event.text)
+        elif event.kind == "healed":
+            self._end_loss(_PARTITION, "PartitionOver", event.text)
+        may_be_back = self._losses and event.kind in ("alive", "joined")
         if self._node and (may_be_back or event.kind in ("unreachable", "island")):
             self._report_zones(self._node.gossip.view())
         elif event.kind == "suspect" and self._deleted and self._node:
@@ -166,12 +172,21 @@ class Kubernetes:
         cut_off = {zone for zone, _ in view.partition.lost_zones} if view.partition else set()
         failed = {node.member.zone for node in view.nodes if node.member.status is Status.UNREACHABLE}
         alive = {node.member.zone for node in view.alive}
-        lost = (cut_off | failed) - alive - {""}
-        for zone in sorted(lost - self._lost_zones):
-            self.write("ZoneLost", f"no node of the zone {zone} answers this pod", "Warning")
-        for zone in sorted(self._lost_zones & alive):
-            self.write("ZoneBack", f"the zone {zone} answers again")
-        self._lost_zones = (self._lost_zones | lost) - alive
+        for zone in sorted((cut_off | failed) - alive - {""}):
+            self._begin_loss(zone, "ZoneLost", f"no node of the zone {zone} answers this pod")
+        for zone in sorted(alive - {""}):
+            self._end_loss(zone, "ZoneBack", f"the zone {zone} answers again")
+
+    def _begin_loss(self, what: str, reason: str, message: str) -> None:
+        if what not in self._losses:
+            loop = asyncio.get_running_loop()
+            self._losses[what] = loop.call_later(LOSS_MIN_S, self.write, reason, message, "Warning")
+
+    def _end_loss(self, what: str, reason: str, message: str) -> None:
+        if timer := self._losses.pop(what, None):
+            if timer.when() <= asyncio.get_running_loop().time():
+                self.write(reason, message)
+            timer.cancel()
 
     def _on_pods_changed(self, removed: list[Address]) -> None:
         if self._node is None:

@@ -6,7 +6,7 @@ import pytest
 
 from edge.kubernetes import events
 from edge.kubernetes.events import BURST, QUEUE_MAX, EventWriter, Pod
-from edge.kubernetes.platform import connect_kubernetes
+from edge.kubernetes.platform import LOSS_MIN_S, connect_kubernetes
 from edge.kubernetes.resources import ApiError
 from edge.model import GossipEvent, UrgentEvent
 from kubernetes_api.conftest import OWN, settings
@@ -46,6 +46,17 @@ async def test_name_conflict_is_an_event_that_is_sent_before_the_shutdown(server
             UrgentEvent("conflict", "edge-0", "another process gossips as edge-0", 0.0)
         )
     assert [event["reason"] for event in server.events] == ["NameConflict"]
+
+
+async def test_a_partition_is_an_event_only_if_it_lasts(server, kubernetes):
+    for name, seconds in (("short", 0.1), ("long", LOSS_MIN_S + 1), ("short", 0.1)):
+        kubernetes.on_gossip_event(UrgentEvent("partition", "edge-0", name, 0.0))
+        await asyncio.sleep(seconds)
+        kubernetes.on_gossip_event(GossipEvent("healed", "edge-0", name, 0.0))
+    await asyncio.sleep(2 * LOSS_MIN_S)
+    await until(lambda: len(server.events) >= 2)
+    told = [(event["reason"], event["message"]) for event in server.events]
+    assert told == [("Partition", "long"), ("PartitionOver", "long")]
 
 
 async def test_events_can_be_turned_off(server):
