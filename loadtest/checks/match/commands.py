@@ -1,6 +1,7 @@
 """Runs commands and waits for conditions, each with a timeout."""
 
 import asyncio
+import os
 import subprocess
 import time
 from collections.abc import Awaitable, Callable
@@ -9,6 +10,7 @@ from pathlib import Path
 
 _COMMAND_S = 240.0
 _WAIT_S = 240.0
+_NICENESS = 10  # real hosts have cores of their own, so a command on one takes no time from the viewers of others
 
 
 class StepError(Exception):
@@ -25,6 +27,9 @@ async def run(*command: str | Path, name: str = "") -> str:
         stderr=subprocess.PIPE,
         start_new_session=True,
     )
+    with suppress(OSError):  # it has ended, or the kernel does not schedule each session as a whole
+        os.setpriority(os.PRIO_PROCESS, process.pid, _NICENESS)
+        Path(f"/proc/{process.pid}/autogroup").write_text(str(_NICENESS))  # noqa: ASYNC240
     try:
         output, errors = await asyncio.wait_for(process.communicate(), _COMMAND_S)
     except TimeoutError:
