@@ -1,7 +1,7 @@
 """Responses: those that are stored, and those that are sent."""
 
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Hashable, Mapping
 from enum import Enum, IntFlag
 
 from msgspec import Struct
@@ -101,7 +101,9 @@ class Vary(IntFlag):
     """What two viewers of one object need to have in common to get the same response."""
 
     NOTHING = 0
-    PLACE = 1  # zone, region and provider; also whether they are watching already, and were just redirected
+    PLACE = (
+        1  # zone, region and provider; also whether they are watching or were just redirected, and their CDNs
+    )
     SHARD = 2
     FIELDS = 4  # Accept-Language, and what the service forwards
 
@@ -114,6 +116,8 @@ class Lease(Struct, kw_only=True):
     for_s: float = 1.0  # 0: only for those who have waited for the response
     starts_session: bool = False  # on this node
     node_url: str = ""  # of a redirect; followers go there with their own token and query
+    cdn: str = ""  # the same for a redirect to the CDN of this name
+    cdn_traits: Hashable = None  # `CdnOptions.traits` that followers need; None: no other CDN was considered
     retry_after_s: int = 0  # of a refusal; each follower gets its own time, from this to twice as much
     counters: tuple[Callable[[int], None], ...] = ()  # to be called with the number of followers
     number: int = 0  # stands for the counters in other processes

@@ -63,13 +63,13 @@ def cdn_metrics(cdns: Cdns, purges: CdnPurges) -> Iterator[Metric]:
     yield counter(
         "edge_cdn_full",
         "New sessions that did not get another CDN, because this node's part of its bound was used up.",
-        {name: state.full for name, state in states.items()},
+        {name: state.missed["full"] for name, state in states.items()},
         "cdn",
     )
     yield counter(
         "edge_cdn_denied",
         "New sessions that did not get another CDN, because their token does not allow what they would get there.",
-        {name: state.denied for name, state in states.items()},
+        {name: state.missed["denied"] for name, state in states.items()},
         "cdn",
     )
     yield counter(

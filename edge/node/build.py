@@ -174,13 +174,13 @@ class Serving:
         )
 
         # Routing
-        cdns = CdnRedirects(
+        cdns = self._cdn_redirects = CdnRedirects(
             self.cdns.selector,
             view,
             lambda: self.services.protection,
             lambda: self.cdns.signers,
-            self.signing,
-            places=self.places,
+            self.authorizer,
+            services=self._index,
             wall=self._wall_s,
         )
         self.routes = Routes(
@@ -354,7 +354,7 @@ class Serving:
             self._node.gossip,
             self.cache,
             overload=self.overload,
-            ladders=self.overload.ladders,
+            cdns=self._cdn_redirects,
             peer_tls=self._node.peer_tls,
             authorizer=self.authorizer,
             node_urls=self._node_urls,
@@ -365,6 +365,7 @@ class Serving:
             self.traffic,
             self.overload,
             self.authorizer,
+            cdns=self.cdns.selector,
             edits=self.editor.counts,
             log_lines=self.log_lines,
             observer=self._node.observer,

@@ -11,6 +11,7 @@ import time
 from dataclasses import dataclass
 from typing import Any
 
+from edge.decide.routing.cdns import Need
 from edge.decide.routing.query import RouteAnswer, RouteQuery
 from edge.decide.routing.sessions import AtNode, AtZone, Here, Reason, Refused, Session, Way, room_for_start
 from edge.http.keys import without_directives
@@ -48,18 +49,22 @@ class Sessions:
         target = without_directives(request.key.target)
         if start.ladder:
             self.overload.ladders.learn(target, start.ladder)
-        has_share = self.routes.shares_viewers
+        has_share = Need.SHARE in self.routes.cdn_needs
         found: Admission | Response = Admission()
         if request.method == "GET":
             is_new = not self.is_watching(request)
             admit = self._admit_routed if request.is_routed else self._admit_direct
             found = admit(request, start, is_new=is_new)
-            if has_share and not (is_reload(request) or (request.relay and request.relay.is_watching)):
+            if has_share and not (
+                is_new or is_reload(request) or (request.relay and request.relay.is_watching)
+            ):
                 found.lease = None  # a worker would give it to new viewers, who may belong to another CDN
             if start.is_shared and (is_new or not start.is_reloaded):
                 self._count_start(request, target, found.lease)
             if is_new and start.range_kbps and isinstance(found, Admission):
                 self._count_renditions(request, target, start.range_kbps, found.lease)
+            if self.routes.cdns:
+                self.routes.cdns.limit_lease(request, found.lease)
         if isinstance(found, Admission):
             found.is_personal = has_share
             if start.ladder:
@@ -190,9 +195,7 @@ class Sessions:
         return me is not None and zone != me.member.zone and table.has_nodes(zone)
 
     def _not_at_a_node(self, found: CdnAnswer | Refused) -> Response:
-        if isinstance(found, Refused):
-            return self.routes.refuse(found)
-        return text_response(302, "", found.headers)
+        return self.routes.refuse(found) if isinstance(found, Refused) else found.redirect()
 
     def _redirect(self, request: Request, chosen: RouteAnswer) -> Response:
         """Away from this full node. The mark in the query keeps the next node from redirecting the viewer again."""

@@ -175,6 +175,8 @@ class PublicServer:
         for question in questions:
             if response := await self._answer_question(request, question):
                 set_cors(request, response)
+                if self.routes.cdns:
+                    self.routes.cdns.limit_lease(request, response.lease)
                 return response
         return None
 

@@ -46,14 +46,13 @@ class LoadShedder:
         if not (reason := refusal_reason(policy, info)):
             return None
         if info.playlist and (found := self.cdns.find(Need.OVERFLOW, request)):
-            return text_response(302, "", found.headers)
+            return found.redirect()
         headers = {
             "Retry-After": str(retry_after_s(policy.retry_after_s, self.rng)),
             "Cache-Status": f'"{overload.config.node.name}"; detail=degraded_{reason}',
         }
         response = text_response(503, f"{REFUSALS[reason]}\n", headers)
         response.refusal = DEGRADED
-        if not (info.playlist and self.cdns.selector.states):  # another CDN may take the next viewer
-            response.lease = Lease(retry_after_s=policy.retry_after_s)
+        response.lease = Lease(retry_after_s=policy.retry_after_s)
         count(response, partial(add_to, overload.shed, reason))
         return response

@@ -9,8 +9,11 @@ Steered players are those that follow content steering, which moves them in grou
 """
 
 import math
+from collections import Counter
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from enum import Enum
+from functools import partial
 from typing import NamedTuple
 
 from edge.config.cdns import Cdn
@@ -22,6 +25,7 @@ from edge.state.viewers.throughput_reports import ThroughputReports
 HYSTERESIS = 0.02  # viewers return to nodes once one has this much of its capacity free
 SESSIONS_MAX = 500_000  # viewers that a node counts at one CDN
 UNHEALTHY_AFTER = 2  # failed checks in a row
+RESERVED_S = 3.0  # a lease has ended after this time, and its followers are reported
 _STARTED_TOGETHER_S = 600  # nodes whose starts differ by less began with the cluster
 
 
@@ -47,6 +51,20 @@ class CdnQuery(NamedTuple):
     viewer: str
     service: str = ""  # empty: no service has its path
     may_use: Callable[[Cdn], bool] = lambda _: True  # whether the viewer's token allows a CDN
+    # Gets each counter that the choice adds to, and calls it with the number of viewers.
+    on_count: Callable[[Callable[[int], None]], None] = lambda counter: counter(1)
+
+
+@dataclass(slots=True)
+class Reservation:
+    """Room at a CDN that is kept for the followers of a lease."""
+
+    viewers: float
+    until: float
+
+    def use(self, viewers: int) -> None:
+        """Some followers have been reported, and count by their names now."""
+        self.viewers -= viewers
 
 
 class Membership(NamedTuple):
@@ -87,11 +105,13 @@ class CdnState:
         self.checks = 0  # health checks
         self.checks_failed = 0
         self.failed_in_row = 0
-        self.sent = dict.fromkeys(Need, 0)  # viewers that this node sent there
-        self.full = 0  # viewers who did not get it, because this node's part of the bound is used up
-        self.denied = 0  # viewers who did not get it, because they may not have its token or stream
+        self.sent = Counter(dict.fromkeys(Need, 0))  # viewers that this node sent there
+        # Viewers who did not get it. "full": this node's part of the bound is used up. "denied": they may not have
+        # its token or stream.
+        self.missed = Counter[str]()
         self.reports = ThroughputReports()  # for operators; no choice depends on them
         self._sessions: dict[str, float] = {}  # viewer → time at which they were sent there; the oldest first
+        self._reservations: list[Reservation] = []
 
     @property
     def healthy(self) -> bool:
@@ -121,19 +141,35 @@ class CdnState:
             del self._sessions[viewer]
         return len(self._sessions)
 
-    def add(self, viewer: str, node: Membership, now: float) -> bool:
-        """Count a viewer, and return True; False if this node's part of the bound is used up.
+    def counts(self, viewer: str, now: float) -> bool:
+        """Whether a viewer counts towards the bound."""
+        return self.viewers(now) > 0 and viewer in self._sessions
 
-        A viewer who is counted already is always accepted. A CDN without a bound accepts all, and counts none.
-        """
-        if not self.cdn.max_mbps:
+    def add(self, viewer: str, now: float) -> None:
+        """Count a viewer who was sent there. A CDN without a bound counts none."""
+        if self.cdn.max_mbps and self.viewers(now) < SESSIONS_MAX:
+            self._sessions.setdefault(viewer, now)
+
+    def accepts(self, viewer: str, node: Membership, now: float) -> bool:
+        """Whether this node's part of the bound has room for a viewer, or counts them already."""
+        if not self.cdn.max_mbps or self.counts(viewer, now):
             return True
-        viewers = self.viewers(now)
-        if viewer not in self._sessions and viewers + 1 > min(SESSIONS_MAX, viewers_max(self.cdn, node)):
-            self.full += 1
-            return False
-        self._sessions.setdefault(viewer, now)
-        return True
+        return self._free(node, now) - self._reserved(now) >= 1
+
+    def reserve(self, viewers: float, node: Membership, now: float) -> Reservation:
+        """Keep room for up to so many new viewers. Most of it may stay unused, so half of all room is never kept."""
+        reservation = Reservation(viewers, now + RESERVED_S)
+        if self.cdn.max_mbps:
+            reservation.viewers = max(0, min(viewers, (self._free(node, now) / 2 - self._reserved(now)) // 8))
+            self._reservations.append(reservation)
+        return reservation
+
+    def _free(self, node: Membership, now: float) -> float:
+        return min(SESSIONS_MAX, viewers_max(self.cdn, node)) - self.viewers(now)
+
+    def _reserved(self, now: float) -> float:
+        self._reservations = [kept for kept in self._reservations if kept.viewers > 0 and now < kept.until]
+        return sum(kept.viewers for kept in self._reservations)
 
     def room(self, node: Membership, now: float) -> float:
         """How many more viewers all members together may send there, if the others sent as many as this node."""
@@ -144,7 +180,7 @@ class CdnSelector:
     """The other CDNs of one node."""
 
     def __init__(self, cdns: Iterable[Cdn] = ()) -> None:
-        self.states: tuple[CdnState, ...] = ()
+        self.by_name: dict[str, CdnState] = {}
         self.needs = frozenset[Need]()  # that some CDN is meant for
         # The load limits at which the last new session has found no node with room.
         self.overflowing: set[float] = set()
@@ -152,32 +188,44 @@ class CdnSelector:
 
     def replace(self, cdns: Iterable[Cdn]) -> None:
         """Use these CDNs from now on. Those with a known name keep their counts."""
-        known = {state.cdn.name: state for state in self.states}
-        states = []
+        known, self.by_name = self.by_name, {}
         for cdn in cdns:
-            state = known.get(cdn.name) or CdnState(cdn)
-            state.cdn = cdn
-            states.append(state)
-        self.states = tuple(states)
-        roles = {state.cdn.role for state in states}
+            self.by_name[cdn.name] = known.get(cdn.name) or CdnState(cdn)
+            self.by_name[cdn.name].cdn = cdn
+        self.states = tuple(self.by_name.values())
+        roles = {state.cdn.role for state in self.states}
         self.needs = frozenset(need for need in Need if roles.intersection(_ROLES[need]))
 
     def choose(self, need: Need, query: CdnQuery, node: Membership, now: float) -> Cdn | None:
         """The CDN for a new session, and count it there; None if none is healthy and below its bound."""
-        fitting = [state for state in self.states if state.cdn.serves(query.service)]
         if need is Need.SHARE:
-            candidates = _with_share(fitting, query.viewer)
+            candidates = self.with_share(query)
         else:
+            fitting = [state for state in self.states if state.cdn.serves(query.service)]
             candidates = [state for role in _ROLES[need] for state in fitting if state.cdn.role == role]
         for state in candidates:
             if not state.healthy:
                 continue
             if not query.may_use(state.cdn):
-                state.denied += 1
-            elif state.add(query.viewer, node, now):
-                state.sent[need] += 1
+                query.on_count(partial(_add_to, state.missed, "denied"))
+            elif not state.accepts(query.viewer, node, now):
+                query.on_count(partial(_add_to, state.missed, "full"))
+            else:
+                state.add(query.viewer, now)
+                query.on_count(partial(_add_to, state.sent, need))
                 return state.cdn
         return None
+
+    def with_share(self, query: CdnQuery) -> list[CdnState]:
+        """The CDN whose fixed share includes a viewer, if there is one. All nodes give the same answer."""
+        shared = [one for one in self.states if one.cdn.role == "share" and one.cdn.serves(query.service)]
+        # The hash puts the viewer on a scale from 0 to 100, on which the shares of the CDNs follow each other.
+        position = 100 * hash_fraction(f"cdn {query.viewer}") if shared else 0.0
+        for state in shared:
+            position -= state.cdn.percent
+            if position < 0:
+                return [state]
+        return []
 
     def fallbacks(self, shard: str, viewers: int, node: Membership, now: float) -> tuple[Cdn, ...]:
         """The CDNs that steered players may use when their nodes fail.
@@ -200,13 +248,5 @@ class CdnSelector:
             self.overflowing.add(load_limit)
 
 
-def _with_share(states: Iterable[CdnState], viewer: str) -> list[CdnState]:
-    """The CDN whose fixed share of the viewers includes this one, if there is one. All nodes give the same answer."""
-    shared = [state for state in states if state.cdn.role == "share"]
-    # The hash puts the viewer on a scale from 0 to 100, on which the shares of the CDNs follow each other.
-    position = 100 * hash_fraction(f"cdn {viewer}") if shared else 0.0
-    for state in shared:
-        position -= state.cdn.percent
-        if position < 0:
-            return [state]
-    return []
+def _add_to[Label](counts: Counter[Label], label: Label, viewers: int) -> None:
+    counts[label] += viewers

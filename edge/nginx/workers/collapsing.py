@@ -89,7 +89,7 @@ class Collapser:
             if (lease := reply.response.lease) and leader.followers_left:
                 if lease.vary != vary:
                     key = transaction.collapse_key(lease.vary, self.locator)
-                if key == leader.key:
+                if key == leader.key and lease.cdn_traits in (None, transaction.cdn_traits):
                     self._count_follower(transaction.request, reply, lease, has_waited=has_waited)
                     return self._follow(leader, reply, has_waited=has_waited)
         return await self._lead(transaction, forward, None, None)

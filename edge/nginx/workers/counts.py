@@ -20,6 +20,7 @@ class Counts(Struct):
     followers: int = 0
     media_followers: int = 0
     followers_by_lease: defaultdict[int, int] = _by_label()  # see `Lease.number`
+    at_bounded_cdns: defaultdict[tuple[str, str], int] = _by_label()  # redirects, by CDN and viewer
     relayed: int = 0  # to the folder's worker
     dropped: int = 0  # the main process had too many questions
     authorized: int = 0  # nginx's questions about a token or an address

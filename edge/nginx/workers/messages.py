@@ -3,7 +3,7 @@
 import secrets
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Any, Literal, NamedTuple
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from edge.cache.backend import Figures
 from edge.cache.base import PrewarmOptions, PrewarmResult
@@ -15,6 +15,7 @@ from edge.cache.tracks import TrackLink
 from edge.cache.upstream.origin import Credentials
 from edge.cache.upstream.streams import Moved
 from edge.config import Config
+from edge.config.cdns import Cdn
 from edge.config.protection import Protection
 from edge.config.services import ServiceTable
 from edge.config.signing import KeysFile
@@ -41,6 +42,9 @@ from edge.state.view import ClusterView
 from edge.state.viewers.counts import Sampling, Selection, ViewerCounts
 from edge.state.viewers.token_use import Addresses, KeySessions
 from edge.wire.keys import KeyRing
+
+if TYPE_CHECKING:  # importing it takes 60 ms, and only nodes with signed URLs need it
+    from edge.public.routing.cdn_tokens import CdnSigner
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +75,8 @@ class Rules:
     credentials: Credentials
     services_version: str  # that nginx should know
     keys: Mapping[KeysFile, bytes]  # `Verifiers.contents`
+    cdns: Sequence[Cdn]
+    cdn_signers: Mapping[str, CdnSigner]  # by name of the CDN
     ring: KeyRing
     node_urls: Mapping[str, set[str]]
     sites: Sites

@@ -6,31 +6,35 @@ from msgspec.structs import replace
 
 from edge.http.request import Client
 from edge.http.response import Response
-from edge.http.services import ServiceIndex
 from edge.nginx.headers import holder_fields
 from edge.nginx.keys import NginxFill
 from edge.nginx.workers.replies import Reply
 from edge.nginx.workers.transaction import Transaction
 from edge.public.delivery import compressed
 from edge.public.gate import Question
+from edge.public.routing.cdns import CdnRedirects
 from edge.public.routing.route_query import redirect_target
 
 
-async def personalize(
-    transaction: Transaction, reply: Reply, services: ServiceIndex, placeholder: str
-) -> Reply:
+async def personalize(transaction: Transaction, reply: Reply, cdns: CdnRedirects, placeholder: str) -> Reply:
     """A copy of a reply for the viewer of a transaction; the reply itself if it fits all viewers."""
     request = transaction.request
     token = transaction.decision.token
     lease = reply.response.lease
     is_personal = NginxFill.is_personal(request)
     needs_cookie = is_personal or (token and request.client is Client.VIEWER)  # else nginx sets it
-    if not (needs_cookie or reply.response.has_token or (lease and (lease.node_url or lease.retry_after_s))):
+    has_own_fields = lease and (lease.node_url or lease.cdn or lease.retry_after_s)
+    if not (needs_cookie or reply.response.has_token or has_own_fields):
         return reply
     response = replace(reply.response, headers=dict(reply.response.headers))
     if lease and lease.node_url:
         is_moved = not request.is_routed or Question.ELSEWHERE in transaction.decision.questions
-        response.headers["Location"] = lease.node_url + redirect_target(request, services, is_moved=is_moved)
+        response.headers["Location"] = lease.node_url + redirect_target(
+            request, cdns.services, is_moved=is_moved
+        )
+    # A request with other traits is the leader, and has its URL from the main process.
+    if lease and lease.cdn and (options := transaction.cdn_options) and lease.cdn_traits == options.traits:
+        response.headers["Location"] = cdns.url(lease.cdn, options)
     if lease and lease.retry_after_s:
         response.headers["Retry-After"] = str(random.randint(lease.retry_after_s, 2 * lease.retry_after_s))
     if response.has_token:

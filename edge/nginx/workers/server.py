@@ -10,6 +10,7 @@ nginx sends a miss of media to the folder's worker, so no other process takes pa
 
 import asyncio
 import random
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
@@ -17,7 +18,8 @@ from functools import partial
 from msgspec.structs import replace
 
 from edge.http.body import Body, OpenEndedBody
-from edge.http.keys import MEDIA, BadTargetError
+from edge.http.keys import MEDIA, BadTargetError, Kind
+from edge.http.marks import ROUTE_PATH
 from edge.http.request import Client, Relay, Request
 from edge.http.response import Response
 from edge.nginx.cache_state import Write
@@ -39,7 +41,8 @@ from edge.nginx.workers.transaction import Transaction
 from edge.public.gate import Gate, Outcome
 from edge.public.objects import ObjectPhases, log_response
 from edge.public.parser import RequestParser, refuse_target
-from edge.public.routing.shards import shard_number
+from edge.public.routing.cdns import CdnRedirects
+from edge.public.routing.shards import is_reload, shard_number
 
 _ATTEMPTS = 3  # see `NoReply.RESTART`
 _RNG = random.Random()
@@ -57,6 +60,7 @@ class WorkerServer:
     parser: RequestParser
     answer_auth_request: Callable[[Request], Response] | None  # None: no path needs a token
     gate: Gate
+    cdns: CdnRedirects
     collapser: Collapser
     counter: LogCounter
     # As the folder's worker
@@ -104,7 +108,14 @@ class WorkerServer:
         token = decision.token
         tokens = token.uri_tokens(request, may_seal=request.key.kind not in MEDIA) if token else None
         placeholders = tokens.as_placeholders(self.setup.placeholder) if tokens else None
-        return Transaction(request, decision, epoch, self.local.rules.version, tokens, placeholders)
+        transaction = Transaction(request, decision, epoch, self.local.rules.version, tokens, placeholders)
+        if (
+            request.key.kind is Kind.PLAYLIST or request.raw_path == ROUTE_PATH
+        ) and not snapshot.may_be_outdated:
+            is_watching = is_reload(request) or (request.relay and request.relay.is_watching)
+            if decision.questions or not (is_watching or decision.refusal):
+                transaction.cdn_options = self.cdns.options(request)
+        return transaction
 
     async def _collapse(self, transaction: Transaction) -> Reply | NoReply:
         decision = transaction.decision
@@ -179,7 +190,7 @@ class WorkerServer:
         request = transaction.request
         if reply.role:
             self.gate.learn(request.key, reply.role)
-        reply = await personalize(transaction, reply, self.local.cache.services, self.setup.placeholder)
+        reply = await personalize(transaction, reply, self.cdns, self.setup.placeholder)
         response = reply.response
         if response.refusal:
             self.counter.requests.on_refused(
@@ -187,6 +198,13 @@ class WorkerServer:
             )
         elif response.lease and response.lease.starts_session:
             self.counter.traffic.add_viewer(request)
+        elif (
+            response.lease
+            and (state := self.cdns.selector.by_name.get(response.lease.cdn))
+            and state.cdn.max_mbps
+        ):
+            state.add(request.viewer, time.monotonic())
+            self.counts.at_bounded_cdns[state.cdn.name, request.viewer] += 1
         try:
             await connection.send(reply)
         finally:

@@ -15,8 +15,9 @@ from edge.nginx.workers.caches import WorkerCaches
 from edge.nginx.workers.messages import CacheUsage, Rules, Snapshot
 from edge.public.authorization import Authorizer
 from edge.public.gate import GateSnapshot
-from edge.public.overload.ladders import Ladder, VariantIndex
+from edge.public.overload.ladders import Ladder
 from edge.public.overload.protection import Overload
+from edge.public.routing.cdns import CdnRedirects
 from edge.public.viewers.geo import Locator
 from edge.state.view import ClusterView
 
@@ -29,7 +30,7 @@ class Snapshots:
     caches: WorkerCaches  # of the workers
     _: KW_ONLY
     overload: Overload  # has the policy and the caps
-    ladders: VariantIndex  # as new sessions have got them
+    cdns: CdnRedirects  # has the other CDNs and their keys
     peer_tls: ClientTls  # how this process verifies other nodes
     authorizer: Authorizer  # has the keys of tokens
     node_urls: NodeUrls  # by which tokens may name nodes
@@ -55,6 +56,8 @@ class Snapshots:
             credentials=self.caches.origins.credentials,
             services_version=services.version,
             keys=self._guard.verifiers.contents if self._guard else {},
+            cdns=tuple(state.cdn for state in self.cdns.selector.states),
+            cdn_signers=dict(self.cdns.signers()),
             ring=self.gossip.keys.ring,
             node_urls=self.node_urls() if self._guard else {},
             sites=self.locator.sites,
@@ -104,7 +107,7 @@ class Snapshots:
 
     def _needed_ladders(self) -> dict[str, Ladder]:
         has_caps = self.overload.caps.zone_kbps is not None or self.overload.caps.withdrawn
-        return dict(self.ladders.playlists) if has_caps else {}
+        return dict(self.overload.ladders.playlists) if has_caps else {}
 
     def _view_for_fills(self) -> ClusterView:
         """A view that leads to the same sources as the current one. Loads change far too often to send each."""

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Callable
 from dataclasses import KW_ONLY, dataclass
 
+from edge.decide.routing.cdns import CdnSelector
 from edge.http.observer import Observer
 from edge.http.response import Lease
 from edge.nginx import access_log
@@ -35,6 +36,7 @@ class Totals:
     overload: Overload  # gets the numbers of new sessions and of refused recordings
     authorizer: Authorizer  # counts tokens and refused viewers
     _: KW_ONLY
+    cdns: CdnSelector  # counts viewers towards the bounds of other CDNs
     edits: Counter[str]  # see `Editor.counts`
     log_lines: dict[str, int]  # counts the lines of the access log, by result
     observer: Observer  # counts spans
@@ -142,6 +144,10 @@ class Totals:
             number, followers = counts.followers_by_lease.popitem()
             for counter in self._lease_counters.get(number, ()):
                 counter(followers)
+        for name, viewer in counts.at_bounded_cdns:
+            if state := self.cdns.by_name.get(name):
+                state.add(viewer, time.monotonic())
+        counts.at_bounded_cdns.clear()
         self._counts.add(counts)
         self.overload.shed["recorded"] += counts.by_cache_status[SHED]
         self.traffic.tokens.overflowed += counts.overflowed_tokens

@@ -14,6 +14,7 @@ from edge.nginx.protocol import CACHE_FILL
 from edge.playlists.variables import passed_values
 from edge.public.gate import Decision
 from edge.public.playlists.uri_tokens import UriTokens
+from edge.public.routing.cdns import CdnOptions
 from edge.public.routing.route_query import (
     BadRouteRequestError,
     parse_route_request,
@@ -37,7 +38,13 @@ class Transaction:
     rules_version: int  # with which it was parsed
     tokens: UriTokens | None  # of the viewer
     placeholders: UriTokens | None  # which the folder's worker gets for them
+    cdn_options: CdnOptions | None = None  # None: it follows no decision that has considered other CDNs
     has_reached_cache: bool = False  # itself, not as a follower
+
+    @property
+    def cdn_traits(self) -> Hashable:
+        """See `Lease.cdn_traits`."""
+        return self.cdn_options.traits if self.cdn_options else None
 
     @property
     def subject(self) -> Hashable:
@@ -48,6 +55,7 @@ class Transaction:
             without_directives(request.key.target),
             request.is_routed,
             self.decision.questions,
+            self.cdn_traits,
         )
 
     def collapse_key(self, vary: Vary, locator: Locator) -> Hashable:
@@ -73,6 +81,7 @@ class Transaction:
         if Vary.PLACE in vary:
             key += (locator.place(request), request.relay.is_watching, was_just_moved(request.query))
             key += (request.is_routed and place_in_query(request.query), is_reload(request), request.way_here)
+            key += (self.cdn_traits,)
         if Vary.SHARD in vary:
             key += (request.relay.shard,)
         if Vary.FIELDS in vary:

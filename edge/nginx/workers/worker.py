@@ -15,6 +15,7 @@ from msgspec.structs import replace
 from edge.cache.base import Listeners
 from edge.cache.fill import FillResult
 from edge.cache.upstream.fetch import Fetch
+from edge.decide.routing.cdns import CdnSelector
 from edge.http.node_urls import NodeUrls
 from edge.model import ConfigError
 from edge.net.children import receive_message
@@ -43,6 +44,7 @@ from edge.public.editor import Editor
 from edge.public.gate import Gate
 from edge.public.objects import ObjectPhases
 from edge.public.parser import RequestParser
+from edge.public.routing.cdns import CdnRedirects
 from edge.public.viewers.geo import Locator
 from edge.public.viewers.proxies import Proxies
 from edge.public.viewers.request_log import RequestLog
@@ -184,6 +186,15 @@ class Worker:
                 is_watching=self._counter.traffic.is_watching,
                 sessions=self._sessions,
             ),
+            cdns=CdnRedirects(
+                CdnSelector(),
+                local.view,
+                lambda: local.rules.protection,
+                lambda: local.rules.cdn_signers,
+                authorizer,
+                services=local.cache.services,
+                wall=lambda: time.time() - local.rules.clock_error_s,
+            ),
             collapser=Collapser(config.node.name, local.cache, self._locator, self._counter.counts),
             counter=self._counter,
             local=local,
@@ -300,6 +311,7 @@ class Worker:
     def _use(self, rules: messages.Rules) -> None:
         if self._access:
             self._access.update(rules)
+        self._server.cdns.selector.replace(rules.cdns)
         if rules.has_started:
             self._has_started.set()
         if rules.sites != self._locator.sites:

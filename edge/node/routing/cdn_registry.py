@@ -97,7 +97,7 @@ def _state_json(state: CdnState) -> dict[str, Any]:
         "player_kbps": state.reports.median_kbps(time.monotonic()),
         "viewers": state.viewers(time.monotonic()),
         "sent": sum(state.sent.values()),
-        "refused": state.full,
+        "refused": state.missed["full"],
         "checks": state.checks,
         "checks_failed": state.checks_failed,
     }

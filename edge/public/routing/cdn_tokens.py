@@ -11,7 +11,6 @@
 import functools
 import hmac
 import math
-import pathlib
 import re
 from collections.abc import Callable
 from typing import NamedTuple
@@ -22,12 +21,12 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
 
 from edge.config import TOKEN_FIELD
-from edge.config.cdns import Cdn
+from edge.config.cdns import CDNS_MAX, Cdn
 from edge.model import ConfigError
 from edge.net.text_files import SAVE_AS_UTF8, decode_text
 from edge.public.signing.container import claim_for_prefix
 from edge.public.signing.formats.cloudfront import create_policy, encode
-from edge.public.signing.keys import read_keys
+from edge.public.signing.keys import parse_keys, read_keys_file
 from edge.public.signing.token import create_token
 
 AKAMAI_FIELD = "hdnts"
@@ -43,24 +42,23 @@ Sign = Callable[[str, int], str]  # folder's URL and Unix time of expiry → fie
 
 
 class CdnSigner(NamedTuple):
-    """Signs the URLs of one CDN."""
+    """Signs the URLs of one CDN, in any process."""
 
-    sign: Sign
-    ttl_s: int
-    kind: str
+    cdn: Cdn
+    key: bytes  # the contents of its key file
 
     def url(self, url: str, query: str, now: float, expires_max: float = math.inf) -> str:
         """The URL with `query`, and with a token for its whole folder. `now` and `expires_max` are Unix times.
 
-        The token lasts for `ttl_s`, rounded up so that it can be cached, but not beyond `expires_max`.
+        The token lasts for `signing_ttl_s`, rounded up so that it can be cached, but not beyond `expires_max`.
         """
-        expires = (int(now + self.ttl_s) // EXPIRES_STEP_S + 1) * EXPIRES_STEP_S  # rounded up to a step
+        expires = (int(now + self.cdn.signing_ttl_s) // EXPIRES_STEP_S + 1) * EXPIRES_STEP_S
         folder, _, name = url.rpartition("/")
-        special = _SPECIAL_AT_AKAMAI if self.kind == "akamai" else _SPECIAL
+        special = _SPECIAL_AT_AKAMAI if self.cdn.signing == "akamai" else _SPECIAL
         folder = special.sub(lambda found: f"%{ord(found[0]):02X}", folder)
-        token = self.sign(f"{folder}/", int(min(expires, expires_max)))
+        token = _sign_function(self)(f"{folder}/", int(min(expires, expires_max)))
         # A token in the path is attached to the folder's name. The root has none, so there it goes into the query.
-        if self.kind == "rfc9246-path" and urlsplit(folder).path:
+        if self.cdn.signing == "rfc9246-path" and urlsplit(folder).path:
             return f"{folder};{token}/{name}?{query}" if query else f"{folder};{token}/{name}"
         return f"{folder}/{name}?{query}&{token}" if query else f"{folder}/{name}?{token}"
 
@@ -71,13 +69,20 @@ def create_signer(cdn: Cdn) -> CdnSigner:
     Raises:
         ConfigError: the key file cannot be used.
     """
-    create = {"cloudfront": _cloudfront, "akamai": _akamai}.get(cdn.signing, _rfc9246)
-    return CdnSigner(functools.lru_cache(maxsize=CACHED_TOKENS)(create(cdn)), cdn.signing_ttl_s, cdn.signing)
+    signer = CdnSigner(cdn, read_keys_file(cdn.signing_key_file, _field(cdn)))
+    _sign_function(signer)
+    return signer
 
 
-def _cloudfront(cdn: Cdn) -> Sign:
+@functools.lru_cache(maxsize=CDNS_MAX)
+def _sign_function(signer: CdnSigner) -> Sign:
+    create = {"cloudfront": _cloudfront, "akamai": _akamai}.get(signer.cdn.signing, _rfc9246)
+    return functools.lru_cache(maxsize=CACHED_TOKENS)(create(*signer))
+
+
+def _cloudfront(cdn: Cdn, content: bytes) -> Sign:
     try:
-        key = serialization.load_pem_private_key(_read(cdn), password=None)
+        key = serialization.load_pem_private_key(content, password=None)
     except ValueError, TypeError, UnsupportedAlgorithm:  # not PEM, encrypted, or of an unknown type
         key = None
     if not isinstance(key, rsa.RSAPrivateKey):
@@ -92,9 +97,9 @@ def _cloudfront(cdn: Cdn) -> Sign:
     return sign
 
 
-def _akamai(cdn: Cdn) -> Sign:
+def _akamai(cdn: Cdn, content: bytes) -> Sign:
     try:
-        key = bytes.fromhex(decode_text(_read(cdn)))
+        key = bytes.fromhex(decode_text(content))
     except UnicodeDecodeError:
         raise ConfigError(_field(cdn), f"{cdn.signing_key_file} is not UTF-8 text", SAVE_AS_UTF8) from None
     except ValueError:
@@ -112,8 +117,8 @@ def _akamai(cdn: Cdn) -> Sign:
     return sign
 
 
-def _rfc9246(cdn: Cdn) -> Sign:
-    keys = [key for key in read_keys(cdn.signing_key_file, _field(cdn)) if key.sign_key is not None]
+def _rfc9246(cdn: Cdn, content: bytes) -> Sign:
+    keys = [key for key in parse_keys(content, cdn.signing_key_file, _field(cdn)) if key.sign_key is not None]
     if not keys:
         hint = "name the file that `edge keygen --jwks` created"
         raise ConfigError(_field(cdn), f"{cdn.signing_key_file} has public keys only", hint)
@@ -128,11 +133,3 @@ def _rfc9246(cdn: Cdn) -> Sign:
 
 def _field(cdn: Cdn) -> str:
     return f"cdns.{cdn.name}.signing_key_file"
-
-
-def _read(cdn: Cdn) -> bytes:
-    try:
-        return pathlib.Path(cdn.signing_key_file).read_bytes()
-    except OSError as error:
-        problem = f"{cdn.signing_key_file} cannot be read: {error.strerror}"
-        raise ConfigError(_field(cdn), problem, "name a readable file") from None

@@ -41,7 +41,6 @@ from edge.decide.routing.sessions import (
 )
 from edge.decide.routing.steering import SteeringPolicy
 from edge.http.cors import CORS, EXPOSE_HEADERS
-from edge.http.explain import EXPLAIN
 from edge.http.node_urls import is_host_of
 from edge.http.observer import NO_OBSERVER, Observer
 from edge.http.request import Request
@@ -114,11 +113,6 @@ class Routes:
         """The needs for which there is another CDN."""
         return self.cdns.selector.needs if self.cdns else frozenset()
 
-    @property
-    def shares_viewers(self) -> bool:
-        """Whether another CDN gets a fixed share of the viewers. Then equal requests may get different answers."""
-        return Need.SHARE in self.cdn_needs
-
     def this_node(self, now: float) -> ThisNode:
         """The room that this node has now."""
         if (overload := self.overload) is None:
@@ -133,16 +127,12 @@ class Routes:
             self.cdns.selector.overflowing if self.cdns else (),
         )
 
-    def begin(
-        self, request: Request, session: Session, target: str = ""
-    ) -> Here | AtZone | AtNode | CdnAnswer | Refused:
+    def begin(self, request: Request, session: Session) -> Here | AtZone | AtNode | CdnAnswer | Refused:
         """Decide where a session begins, and count its viewer as being on the way there.
 
         Whether another CDN takes a viewer depends on their token and on the CDN's bound. So a CDN is asked only once
-        the decision has fallen on it. It is asked for `target`, or else for the path and query of the request.
+        the decision has fallen on it.
         """
-        if EXPLAIN in request.headers:  # `edge doctor` examines the cluster, if that has room
-            session = session._replace(cdns=session.cdns - {Need.SHARE})
         now = time.monotonic()
         node = self.this_node(now)
         start = where_to_begin(session, node, self.router, now)
@@ -152,7 +142,7 @@ class Routes:
                 self.cdns.selector.on_room(session_limit(session, node), found=start.reason is Reason.ROOM)
             if not isinstance(start, AtCdn):
                 break
-            if answer := self.cdns.find(start.reason, request, target):
+            if answer := self.cdns.find(start.reason, request):
                 return answer
             # No CDN takes this viewer for that need, so the decision is made again without it.
             session = session._replace(cdns=session.cdns - {start.reason})
@@ -181,7 +171,7 @@ class Routes:
             query = self._rerouted(query, client)
             target = with_query(path, fields.rest)
             # A viewer who names their previous node has been admitted there.
-            found = self._route(request, query, target, is_new=query.new and not query.previous)
+            found = self._route(request, query, is_new=query.new and not query.previous)
             response = self._json(found, target) if is_json else self._redirect(request, found, target)
         self.answer_seconds.observe(time.perf_counter() - started_at)
         return response
@@ -195,8 +185,7 @@ class Routes:
             query = query._replace(zone=me.zone)
         else:
             query = self._rerouted(query, request.address)
-        target = with_query(request.path_at_nodes, request.query)
-        return self._route(request, query, target, is_new=is_new, is_proxied=request.is_proxied)
+        return self._route(request, query, is_new=is_new, is_proxied=request.is_proxied)
 
     def move_session(self, request: Request, chosen: RouteAnswer, *, is_markable: bool) -> Response | None:
         """A redirect for the first request of a session; None if this node is to answer it.
@@ -221,8 +210,10 @@ class Routes:
         chosen, by_place = self._sticky.find(request)
         target = with_query(request.path_at_nodes, request.query)
         if chosen is None:
-            at_cdn = self.cdns.find(Need.FAILOVER, request, target) if self.cdns else None
-            return self._redirect(request, at_cdn or Refused(Reason.NO_NODE), target)
+            at_cdn = self.cdns.find(Need.FAILOVER, request) if self.cdns else None
+            response = self._redirect(request, at_cdn or Refused(Reason.NO_NODE), target)
+            response.lease = None  # workers know the traits of viewers only for playlists
+            return response
         is_marked_node = request.marks is not None and request.marks.node == chosen.node
         has_shard = request.shard is not None
         if is_marked_node and not has_shard and chosen.node == self.shards.table.view.self_name:
@@ -246,7 +237,7 @@ class Routes:
             return None
         query = route_query(request.path, Place(me.zone, me.region, me.isp), "", request.viewer)
         target = with_query(request.path_at_nodes, marked)
-        found = self._route(request, query, target, is_new=False)
+        found = self._route(request, query, is_new=False)
         return None if isinstance(found, Refused) else self._redirect(request, found, target)
 
     def refuse(self, refused: Refused) -> Response:
@@ -263,9 +254,7 @@ class Routes:
                 "Retry-After": str(retry_after_s(wait_s, self.rng)),
             }
             response = text_response(503, _FULL, headers)
-            # Workers may give the next viewers the same refusal, unless another CDN might accept their tokens.
-            if not self.cdn_needs:
-                response.lease = Lease(retry_after_s=wait_s)
+            response.lease = Lease(retry_after_s=wait_s)
             count(response, self._count_refused)
         response.refusal = FULL
         return response
@@ -273,12 +262,9 @@ class Routes:
     def lease_for(self, name: str, *, node_url: str = "") -> Lease | None:
         """A lease, with which a worker process may give the node `name` to some more viewers without asking again.
 
-        The worker reports these followers later, and they then count as being on their way to the node. None if each
-        viewer needs their own decision: another CDN gets a share of them, or the node's load is not known.
-        `node_url` is where followers are redirected to; empty if the response is no redirect.
+        The worker reports these followers later, and they then count as being on their way to the node. None if its
+        load is not known. `node_url` is where followers are redirected to; empty if the response is no redirect.
         """
-        if self.shares_viewers:
-            return None
         table = self.router.table(time.monotonic())
         node = table.view.node(name)
         if node is None or node.load is None:
@@ -324,9 +310,7 @@ class Routes:
         is_of_zone = bool(self.zone_url) and is_host_of(self.zone_url, host)
         return me is not None and is_host_of(me.public, host) and not is_of_zone
 
-    def _route(
-        self, request: Request, query: RouteQuery, target: str, *, is_new: bool, is_proxied: bool = True
-    ) -> Routed:
+    def _route(self, request: Request, query: RouteQuery, *, is_new: bool, is_proxied: bool = True) -> Routed:
         """Let routing choose a node, and count the redirect. If that has no room, a new session goes elsewhere."""
         now = time.monotonic()
         with self.observer.route(query.zone) as on_chosen:
@@ -334,7 +318,7 @@ class Routes:
             on_chosen(chosen)
         priority = self.overload.priority_of(query.path) if is_new and self.overload else Priority.LIVE
         session = Session(Way.ROUTED, query, is_new, priority, chosen, is_proxied, cdns=self.cdn_needs)
-        found = self.begin(request, session, target)
+        found = self.begin(request, session)
         if isinstance(found, CdnAnswer | Refused):
             return found
         assert isinstance(found, AtNode)  # a routed session gets a node by name, even if it is this one
@@ -393,7 +377,7 @@ class Routes:
         if isinstance(found, Refused):
             return self.refuse(found)
         if isinstance(found, CdnAnswer):
-            return _redirect_response(found.cdn, found.url, found.reason)
+            return found.redirect()
         response = _redirect_response(found.node, found.url + target, found.reason)
         if request.relay and request.method == "GET":
             response.lease = self.lease_for(found.node, node_url=found.url)

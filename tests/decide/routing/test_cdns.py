@@ -50,7 +50,7 @@ def test_all_members_together_stay_below_the_bound(members):
     selectors = [CdnSelector([cdn(max_mbps=100, viewer_kbps=1000)]) for _ in range(members)]
     sent = sum(len(send(selector, 200, members=members)) for selector in selectors)
     assert 100 - members < sent <= 100
-    assert all(selector.states[0].full for selector in selectors)
+    assert all(selector.states[0].missed["full"] for selector in selectors)
 
 
 def test_a_viewer_counts_once_and_until_the_session_ends():
