@@ -6,8 +6,8 @@ version 5 since nginx 1.11.10).
 """
 
 import os
+import re
 import struct
-from pathlib import Path
 from typing import NamedTuple
 
 VERSION = 5
@@ -15,6 +15,8 @@ READ_BYTES = 4096
 HEADER_MAX_BYTES = 65_536  # nginx accepts no more response headers than fit into proxy_buffer_size
 _KEY = b"\nKEY: "
 _HEADERS_END = b"\r\n\r\n"
+_FIELD = re.compile(rb"\r\n(edge-fill|surrogate-key):([^\r]*)", re.IGNORECASE)
+_RESPONSE_ID = re.compile(r"([^-]+)-([0-9]+)-([0-9]+)")
 _START = struct.Struct("=Qq")  # version, valid_sec
 _VALID_SEC = struct.Struct("=q")  # time_t
 _VALID_SEC_OFFSET = 8
@@ -44,13 +46,8 @@ class CacheFileHeader(NamedTuple):
 
 def parse_response_id(text: str) -> ResponseId | None:
     """Parse an `Edge-Fill` header; None if it is malformed."""
-    session, _, rest = text.partition("-")
-    serial, _, created_at = rest.partition("-")
-    if not (
-        session and serial.isascii() and serial.isdigit() and created_at.isascii() and created_at.isdigit()
-    ):
-        return None
-    return ResponseId(session, int(serial), int(created_at))
+    found = _RESPONSE_ID.fullmatch(text)
+    return ResponseId(found[1], int(found[2]), int(found[3])) if found else None
 
 
 def parse_header(start: bytes, size_bytes: int) -> CacheFileHeader | None:
@@ -60,20 +57,16 @@ def parse_header(start: bytes, size_bytes: int) -> CacheFileHeader | None:
     headers_end = start.find(_HEADERS_END, key_end)
     if key_at < 0 or key_end < 0 or headers_end < 0:
         return None
-    response_id = None
-    tags = tuple[str, ...]()
-    for line in start[key_end + 1 : headers_end].split(b"\r\n")[1:]:
-        name, _, value = line.partition(b":")
-        match name.lower():
-            case b"edge-fill":
-                response_id = parse_response_id(value.strip().decode("latin-1"))
-            case b"surrogate-key":
-                tags = tuple(value.decode("latin-1").split())
+    fields = {
+        name.lower(): value.decode("latin-1") for name, value in _FIELD.findall(start, key_end, headers_end)
+    }
+    response_id = parse_response_id(fields.get(b"edge-fill", "").strip())
+    tags = tuple(fields.get(b"surrogate-key", "").split())
     body_bytes = size_bytes - headers_end - len(_HEADERS_END)
     return CacheFileHeader(start[key_at + len(_KEY) : key_end], response_id, tags, body_bytes)
 
 
-def read_header(path: Path) -> CacheFileHeader | None:
+def read_header(path: str) -> CacheFileHeader | None:
     """Read the header of a cache file; None if the file does not exist or is not a cache file.
 
     Raises:
@@ -93,7 +86,7 @@ def read_header(path: Path) -> CacheFileHeader | None:
         os.close(fd)
 
 
-def mark_stale(path: Path, now: float, while_updating: bool = True) -> bool:
+def mark_stale(path: str, now: float, while_updating: bool = True) -> bool:
     """Make a cache file stale in place: nginx reads the header for each request.
 
     The file need not exist. `now` is in seconds since 1970. Without `while_updating`, nginx serves the file only if it

@@ -1,5 +1,6 @@
 """Lists, reads and purges nginx's cache files. The functions block: call them in a thread."""
 
+import io
 import os
 import re
 import time
@@ -8,7 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-from edge.nginx.cache_file_header import CacheFileHeader, ResponseId, mark_stale, read_header
+from edge.nginx.cache_file_header import READ_BYTES, CacheFileHeader, ResponseId, mark_stale, read_header
 from edge.nginx.shared_folder import SharedFolder
 
 _NAME_LENGTH = 32
@@ -61,7 +62,7 @@ def remove_partial_files(folder: SharedFolder, names: Sequence[str]) -> int:
     removed = 0
     created_before = time.time() - PARTIAL_FILE_MIN_AGE_S
     for name in names:
-        path = folder.cache_file(name[:_NAME_LENGTH]).with_name(name)
+        path = Path(folder.cache_file(name[:_NAME_LENGTH])).with_name(name)
         with suppress(OSError):
             if path.stat().st_mtime < created_before:
                 path.unlink()
@@ -71,7 +72,12 @@ def remove_partial_files(folder: SharedFolder, names: Sequence[str]) -> int:
 
 def read_headers(folder: SharedFolder, names: Sequence[str]) -> list[tuple[str, CacheFileHeader | None]]:
     """Read the headers of some files; None for a file that does not exist or cannot be read."""
-    return [(name, _read_header(folder.cache_file(name))) for name in names]
+    paths = [folder.cache_file(name) for name in names]
+    if len(paths) > 1 and hasattr(os, "posix_fadvise"):  # the disk then reads all at once
+        for path in paths:
+            with suppress(OSError), io.FileIO(path) as file:
+                os.posix_fadvise(file.fileno(), 0, READ_BYTES, os.POSIX_FADV_WILLNEED)
+    return list(zip(names, map(_read_header, paths), strict=True))
 
 
 def read_response_ids(folder: SharedFolder, names: Collection[str]) -> dict[str, ResponseId | None]:
@@ -92,7 +98,9 @@ def purge_files(
         path = folder.cache_file(name)
         try:
             if stale_from is None or not mark_stale(path, stale_from, while_updating):
-                path.unlink(missing_ok=True)
+                os.unlink(path)  # noqa: PTH108
+        except FileNotFoundError:
+            pass
         except OSError as problem:
             failed.append(name)
             error = problem.strerror or str(problem)
@@ -110,7 +118,7 @@ def volume_usage(folder: SharedFolder) -> VolumeUsage:
     return VolumeUsage(stats.f_frsize * used, stats.f_frsize * (used + stats.f_bavail))
 
 
-def _read_header(path: Path) -> CacheFileHeader | None:
+def _read_header(path: str) -> CacheFileHeader | None:
     try:
         return read_header(path)
     except OSError:

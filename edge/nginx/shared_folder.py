@@ -117,9 +117,9 @@ class SharedFolder(NamedTuple):
         """The file that says with which `response_headers` nginx has stored objects."""
         return self.root / "response-headers.json"
 
-    def cache_file(self, name: str) -> Path:
-        """The path of a cache file (levels=1:2)."""
-        return self.cache / name[-1] / name[-3:-1] / name
+    def cache_file(self, name: str) -> str:
+        """The path of a cache file (levels=1:2). A `Path` costs more than reading its header."""
+        return f"{self.root}/cache/{name[-1]}/{name[-3:-1]}/{name}"
 
 
 class OpenedSharedFolder(NamedTuple):

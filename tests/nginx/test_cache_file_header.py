@@ -1,4 +1,5 @@
 import time
+from pathlib import Path
 
 import pytest
 
@@ -46,7 +47,7 @@ def test_marking_a_file_stale_never_extends_its_lifetime(tmp_path):
 def test_files_that_cannot_be_purged_are_reported(tmp_path):
     folder = SharedFolder(tmp_path)
     name = 30 * "0" + "ab"
-    folder.cache_file(name).mkdir(parents=True)  # a folder in place of the file
+    Path(folder.cache_file(name)).mkdir(parents=True)  # a folder in place of the file
     assert cache_files.purge_files(folder, [name, 32 * "1"], None).failed == [name]
     assert cache_files.purge_files(folder, [name], time.time()).error
     assert cache_files.list_files(folder).complete == [name]

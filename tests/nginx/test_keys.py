@@ -97,7 +97,7 @@ def test_name_and_path_of_a_cache_file():
     name = cache_file_name("/live/v240/7.m4s")
     assert name == hashlib.md5(b"/live/v240/7.m4s|||").hexdigest()
     path = SharedFolder(Path("/shared")).cache_file("b7f54b2df7773722d382f4809d65029c")
-    assert path == Path("/shared/cache/c/29/b7f54b2df7773722d382f4809d65029c")  # nginx's own example
+    assert path == "/shared/cache/c/29/b7f54b2df7773722d382f4809d65029c"  # nginx's own example
 
 
 @pytest.mark.parametrize(

@@ -1,5 +1,6 @@
 import asyncio
 import time
+from pathlib import Path
 
 import pytest
 
@@ -39,7 +40,7 @@ def sent(cache):
 
 def store(cache, write):
     """Store a response as nginx does."""
-    path = cache.folder.cache_file(write.file_name)
+    path = Path(cache.folder.cache_file(write.file_name))
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_bytes(cache_file(headers=f"HTTP/1.1 200 OK\r\nEdge-Fill: {write.response_id}\r\n".encode()))
     return path
