@@ -14,7 +14,8 @@ from edge.http_client import ClientTls
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
 from edge.net.text import printable
-from edge.net.tls import NamedFile, check_readable, client_context, error_reason, read_certificate
+from edge.net.text_files import FILE_MAX_BYTES, read_bytes
+from edge.net.tls import NamedFile, client_context, error_reason, read_certificate
 
 _ROLE_PREFIX = "edge:"  # of an organizational unit that names a role
 _NAME_MAX = 128
@@ -45,7 +46,7 @@ class AdminTls:
     def _read_server(self) -> None:
         context, expires_s, _ = read_certificate(self._cert, self._key)
         if self._clients.file:
-            check_readable(self._clients)
+            read_bytes(self._clients.file, self._clients.field, FILE_MAX_BYTES)
             try:
                 context.load_verify_locations(self._clients.file)
             except (ssl.SSLError, OSError, ValueError) as error:

@@ -21,7 +21,7 @@ from typing import NamedTuple
 from edge.config import AdminConfig
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
-from edge.net.text_files import read_text
+from edge.net.text_files import SMALL_MAX_BYTES, read_text
 
 TOKEN_MIN = 16
 TOKENS_MAX = 256
@@ -91,7 +91,7 @@ class Tokens:
         if self._config.token_file:
             tokens.append((read_token(self._config.token_file), Caller(ADMIN, Role.OPERATE)))
         if self._config.tokens_file:
-            text = read_text(self._config.tokens_file, _TOKENS_FIELD)
+            text = read_text(self._config.tokens_file, _TOKENS_FIELD, SMALL_MAX_BYTES)
             tokens += parse_tokens(text, self._config.tokens_file)
         callers = [(self._digest(token.encode()), caller) for token, caller in tokens]
         if len({digest for digest, _ in callers}) < len(callers):
@@ -116,7 +116,7 @@ def read_token(path: str) -> str:
     Raises:
         ConfigError: the file cannot be read, or the token is too short.
     """
-    token = read_text(path, _TOKEN_FIELD).strip()
+    token = read_text(path, _TOKEN_FIELD, SMALL_MAX_BYTES).strip()
     if len(token) < TOKEN_MIN:
         problem = f"holds less than {TOKEN_MIN} characters"
         raise ConfigError(_TOKEN_FIELD, problem, "put a long random word into it")
@@ -134,7 +134,7 @@ def parse_tokens(text: str, path: str) -> list[tuple[str, Caller]]:
         words = line.split()
         if not words or words[0].startswith("#"):
             continue
-        problem = _problem(words) or ("uses a name twice" if words[1] in (ADMIN, *tokens) else "")
+        problem = _problem(words) or ("uses a name twice" if words[1] == ADMIN or words[1] in tokens else "")
         if problem:
             raise ConfigError(_TOKENS_FIELD, f"{path} line {number} {problem}", _EXAMPLE)
         role, name, token = words

@@ -12,7 +12,7 @@ from edge.cli.examples import examples
 from edge.cli.output import make_console, plain_table, print_json
 from edge.model import ConfigError, shorten_names
 from edge.net.key_files import create_key_file
-from edge.net.text_files import SAVE_AS_UTF8, decode_text, read_text
+from edge.net.text_files import SAVE_AS_UTF8, SMALL_MAX_BYTES, decode_text, read_text
 from edge.node.orders.key_handover import HANDOVER_PATH, decrypt_keys
 from edge.wire.keys import parse_key
 
@@ -51,11 +51,11 @@ def list_keys(admin: str, output: str) -> None:
 def install(keyfile: BinaryIO, admin: str, output: str) -> None:
     """Install the key in KEYFILE on all members, for decryption. `-` reads it from standard input."""
     try:
-        text = decode_text(keyfile.read())
+        text = decode_text(keyfile.read(SMALL_MAX_BYTES))
     except UnicodeDecodeError:
         raise ConfigError("KEYFILE", "is not UTF-8 text", SAVE_AS_UTF8) from None
     lines = [line.strip() for line in text.split("\n") if line.strip() and not line.startswith("#")]
-    if len(lines) != 1 or parse_key(lines[0]) is None:
+    if len(lines) != 1 or keyfile.read(1) or parse_key(lines[0]) is None:
         raise ConfigError("KEYFILE", "must contain exactly one key", "create it with `edge keygen`")
     _send_command({"install": lines[0]}, admin, output)
 

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from edge.config.columns import IN_QUOTES, unquote
 from edge.model import ConfigError
-from edge.net.text_files import read_text
+from edge.net.text_files import read_lines
 
 _QUOTED = re.compile(rf"=?{IN_QUOTES}[,;\s]*")  # a cell of CSV, perhaps before empty ones
 _ROUNDED = re.compile(r"\d(?:[.,]\d+)?E\+\d+", re.IGNORECASE)
@@ -22,9 +22,8 @@ def read_list(file: str, option: str, next_column: re.Pattern[str]) -> Iterator[
         ConfigError: the file cannot be read, or a line may not be what was meant. It is not repeated: it may be secret.
     """
     # Files that were joined have several byte order marks, and `copy` ends them with Ctrl-Z.
-    for number, line in enumerate(read_text(file, option).removesuffix("\x1a").split("\n"), 1):
-        where = f"{file}, line {number}"
-        for cell in map(str.strip, line.split("\ufeff")):
+    for where, line in read_lines(file, option):
+        for cell in map(str.strip, line.removesuffix("\x1a").split("\ufeff")):
             if value := cell if cell.startswith("#") else _value(cell, where, next_column):
                 yield where, value
 

@@ -1,6 +1,8 @@
 """`edge revoke`, `edge revocations` and `edge shared-tokens`: end the access of viewers who have a valid token."""
 
 import sys
+from collections.abc import Iterable, Iterator
+from itertools import chain
 from typing import Any
 
 import click
@@ -56,21 +58,24 @@ def revoke(
 
     The exit status is 1 if a node has not confirmed the order in time.
     """
-    named = [(f"value {number}", value) for number, value in enumerate(values, 1)]
-    if file:
-        named += read_list(file, "--from", AFTER_URL) if kind == "token" else _read_subscribers(file)
+    given = [(f"value {number}", value) for number, value in enumerate(values, 1)]
+    listed = read_list(file, "--from", AFTER_URL if kind == "token" else AFTER_NAME) if file else ()
+    # All is checked before the first request, so that a mistake leaves all unchanged.
+    named: list[tuple[str, str]] = []
+    distinct_ids: set[str] = set()
+    for where, value in chain(given, listed if kind == "token" else _warn_of_titles(listed)):
+        named.append((where, value))
+        distinct_ids.update(_ids_of(kind, value, where))
+        if len(distinct_ids) > REVOCATIONS_MAX:
+            raise ConfigError(
+                where, "is one id too many", f"at most {REVOCATIONS_MAX:,} can be revoked at a time"
+            )
     if not named:
         raise ConfigError("revoke", f"names no {kind}", "add one to the command, or use --from FILE")
     if (ttl_s := options.pop("ttl_s")) is not None:
         if not 0 < ttl_s <= REVOKED_FOR_MAX_S:
             raise ConfigError("--for", f"is {ttl_s} s", "use between 1s and 366d")
         options["ttl_s"] = ttl_s
-    # Before the first request, so that a mistake leaves all unchanged.
-    count = len({ident for where, value in named for ident in _ids_of(kind, value, where)})
-    if count > REVOCATIONS_MAX:
-        raise ConfigError(
-            "--from", f"{file} has {count:,} ids", f"at most {REVOCATIONS_MAX:,} can be revoked at a time"
-        )
     events = post_list(admin, _PATH, named, lambda batch: {f"{kind}s": batch} | options)
     ids = [ident for event in events for ident in event["ids"]]
     last = wait_until_applied(events[-1], wait_s, admin)  # nodes apply them in order
@@ -147,17 +152,15 @@ def _end(until_s: int) -> str:
     return "it is undone" if until_s >= NO_END else date_and_clock(until_s)
 
 
-def _read_subscribers(file: str) -> list[tuple[str, str]]:
-    """Any text can be a name, so no line is passed over."""
-    named = list(read_list(file, "--from", AFTER_NAME))
+def _warn_of_titles(named: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str]]:
+    """Any text can be a subscriber's name, so no line is passed over."""
+    has_warned = False
     for at, (where, value) in enumerate(named):
-        if value.startswith(("#", "```")) or (at == 0 and " " in value):
-            click.echo(
-                f"edge: warning: {printable(where)} may be a title or comment, but counts as a name",
-                err=True,
-            )
-            break
-    return named
+        if not has_warned and (value.startswith(("#", "```")) or (at == 0 and " " in value)):
+            has_warned = True
+            warning = f"edge: warning: {printable(where)} may be a title or comment, but counts as a name"
+            click.echo(warning, err=True)
+        yield where, value
 
 
 def _ids_of(kind: str, value: str, where: str) -> list[str]:

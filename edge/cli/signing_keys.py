@@ -11,8 +11,8 @@ from edge.cli.examples import examples
 from edge.cli.output import make_console, plain_table, print_json
 from edge.model import shorten_names
 from edge.net.text import printable
+from edge.net.text_files import read_bytes
 from edge.public.signing.key_edits import public_keys
-from edge.public.signing.keys import read_keys_file
 
 WAIT_S = 5.0  # for all members to apply an order
 _PATH = "/v1/signing-keys"
@@ -44,7 +44,7 @@ def list_keys(admin: str, output: str) -> None:
 @node_options
 def add(file: str, service: str, admin: str, output: str) -> None:
     """Add the public keys in the JWKS FILE to all nodes. Exit status 1: a member may not have them yet."""
-    keys = public_keys(read_keys_file(file, "FILE"), file, "FILE")
+    keys = public_keys(read_bytes(file, "FILE"), file, "FILE")
     for _, jwk in keys:
         request(admin, _PATH, {"add": jwk, "service": service})
 

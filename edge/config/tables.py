@@ -1,5 +1,6 @@
 """Reads lists of tables, such as `[[services]]`, and says in which line a mistake is."""
 
+import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import MISSING, fields
 from typing import Any
@@ -21,6 +22,8 @@ def read_tables(text: str, where: str, table: str, most: int) -> Iterator[tuple[
     Raises:
         ConfigError: the text is not TOML, or has too many of them.
     """
+    if (count := len(re.findall(rf"^\[\[{table}]]", text, re.MULTILINE))) > most:  # parsing would take long
+        raise _too_many(where, table, count, most)
     document = read_toml(text, where, f"begin each entry with [[{table}]]")
     lines = KeyLines(text)
     for name in sorted(document.keys() - _KNOWN_TABLES):
@@ -32,7 +35,7 @@ def read_tables(text: str, where: str, table: str, most: int) -> Iterator[tuple[
             f"{where}: {table}", "is not a list of tables", f"begin each entry with [[{table}]]"
         )
     if len(tables) > most:
-        raise ConfigError(f"{where}: {table}", f"has {len(tables)} entries", f"use at most {most}")
+        raise _too_many(where, table, len(tables), most)
     for index, values in enumerate(tables):
 
         def locate(name: str, index: int = index) -> str:
@@ -40,6 +43,10 @@ def read_tables(text: str, where: str, table: str, most: int) -> Iterator[tuple[
             return f"{where}:{line}: {table}[{index}].{name}"
 
         yield values, locate
+
+
+def _too_many(where: str, table: str, count: int, most: int) -> ConfigError:
+    return ConfigError(f"{where}: {table}", f"has {count} entries", f"use at most {most}")
 
 
 def convert_table(types: list[FieldType], values: Mapping[str, Any], locate: Locate) -> dict[str, Any]:

@@ -4,7 +4,6 @@ Each new connection uses the latest certificate of the service whose host it nam
 existing connections continue.
 """
 
-import pathlib
 import ssl
 from functools import partial
 from typing import NamedTuple
@@ -14,6 +13,7 @@ from edge.config.services import DEFAULT_CERTIFICATE, ServiceTable
 from edge.http_client import ClientTls
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
+from edge.net.text_files import FILE_MAX_BYTES, read_bytes
 
 
 class NamedFile(NamedTuple):
@@ -147,8 +147,6 @@ def read_certificate(cert: NamedFile, key: NamedFile) -> ServerCertificate:
     """
     from cryptography import x509  # noqa: PLC0415  # 1.5 MB, and most nodes have no certificate
 
-    check_readable(cert)
-    check_readable(key)
     context = server_context()
     try:
         pem = _contents(cert, key)
@@ -166,7 +164,8 @@ def read_certificate(cert: NamedFile, key: NamedFile) -> ServerCertificate:
 
 def _contents(cert: NamedFile, key: NamedFile) -> bytes:
     """Certificate and key, as one file of PEM."""
-    return b"\n".join(pathlib.Path(name).read_bytes() for name in dict.fromkeys((cert.file, key.file)))
+    files = (cert,) if cert.file == key.file else (cert, key)
+    return b"\n".join(read_bytes(named.file, named.field) for named in files)
 
 
 def client_context(ca: NamedFile) -> ssl.SSLContext:
@@ -176,26 +175,12 @@ def client_context(ca: NamedFile) -> ssl.SSLContext:
         ConfigError: the file cannot be used.
     """
     if ca.file:
-        check_readable(ca)
+        read_bytes(ca.file, ca.field, FILE_MAX_BYTES)
     try:
         return ssl.create_default_context(cafile=ca.file or None)
     except (ssl.SSLError, OSError, ValueError) as error:
         raise ConfigError(
             ca.field, f"{ca.file}: {error_reason(error)}", "use a PEM file with certificates"
-        ) from None
-
-
-def check_readable(file: NamedFile) -> None:
-    """Check that a file can be read.
-
-    Raises:
-        ConfigError: it cannot be read.
-    """
-    try:
-        pathlib.Path(file.file).read_bytes()
-    except OSError as error:
-        raise ConfigError(
-            file.field, f"{file.file} cannot be read: {error.strerror}", "choose a readable PEM file"
         ) from None
 
 

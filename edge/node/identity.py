@@ -17,13 +17,12 @@ from edge.gossip.node import Identity
 from edge.gossip.trust.signatures import UNSIGNED, Signing
 from edge.model import KEY_BYTES, ConfigError, Member
 from edge.net.key_files import create_key_file
-from edge.net.text_files import read_text
+from edge.net.text_files import SMALL_MAX_BYTES, read_bytes, read_text
 from edge.wire.frame import SESSION_BYTES
 from edge.wire.keys import KeyRing
 from edge.wire.signatures import Signer
 
 _FIELD = "identity.file"
-_FILE_MAX_BYTES = 4096
 _HINT = "create one with `edge keygen --identity FILE`, or name a file that does not exist yet"
 
 
@@ -64,10 +63,7 @@ def read_key_file(path: str, field: str) -> bytes:
         ConfigError: the file cannot be read or has no Ed25519 key.
     """
     try:
-        with pathlib.Path(path).open("rb") as file:
-            key = load_pem_private_key(file.read(_FILE_MAX_BYTES), None)
-    except OSError as error:
-        raise ConfigError(field, f"{path} cannot be read: {error.strerror}", _HINT) from None
+        key = load_pem_private_key(read_bytes(path, field), None)
     except ValueError, TypeError, UnsupportedAlgorithm:
         raise ConfigError(field, f"{path} is not a private key in PEM", _HINT) from None
     if not isinstance(key, Ed25519PrivateKey):
@@ -96,4 +92,5 @@ def read_ring(config: Config) -> KeyRing:
     """
     if not config.gossip.keys_file:
         return KeyRing.insecure(config.node.cluster)
-    return KeyRing.parse(read_text(config.gossip.keys_file, "gossip.keys_file"), config.gossip.keys_file)
+    text = read_text(config.gossip.keys_file, "gossip.keys_file", SMALL_MAX_BYTES)
+    return KeyRing.parse(text, config.gossip.keys_file)

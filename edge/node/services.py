@@ -18,7 +18,7 @@ from edge.config.services import ServiceTable, parse_services, service_origins
 from edge.model import ConfigError
 from edge.net.file_watcher import CHECK_EVERY_S, FileWatcher
 from edge.net.tasks import wait_at_most
-from edge.net.text_files import read_text
+from edge.net.text_files import SMALL_MAX_BYTES, read_text
 
 log = logging.getLogger(__name__)
 
@@ -130,7 +130,7 @@ class Services:
 
 
 def _read_headers(headers: OriginHeaders, file: str) -> None:
-    headers.fields = parse_origin_headers(read_text(file, "origin_headers_file"), file)
+    headers.fields = parse_origin_headers(read_text(file, "origin_headers_file", SMALL_MAX_BYTES), file)
 
 
 _NAME_BUCKET = "list it in origins as https://host;bucket=NAME"
@@ -142,7 +142,7 @@ def read_s3_keys(file: str) -> S3Keys:
     Raises:
         ConfigError: they cannot be read or are invalid.
     """
-    return parse_s3_keys(read_text(file, FIELD), file) if file else s3_keys_in(os.environ)
+    return parse_s3_keys(read_text(file, FIELD, SMALL_MAX_BYTES), file) if file else s3_keys_in(os.environ)
 
 
 def s3_key_files(cache: CacheConfig, table: ServiceTable) -> dict[str, str]:

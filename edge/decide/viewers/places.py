@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator
 from ipaddress import IPv4Network, IPv6Network
+from itertools import islice
 
 from edge.config.columns import (
     check_comment,
@@ -19,7 +20,6 @@ from edge.state.networks import PrefixTable, parse_network
 from edge.state.places import Place
 
 NETWORKS_MAX = 250_000
-FILE_MAX_BYTES = 32 * 1024 * 1024
 WARNINGS_MAX = 10
 _COLUMNS: tuple[str, ...] = ("prefix", "zone", "isp", "region", "country")
 _PREFIX_NAMES = ("prefix", "network", "cidr")
@@ -31,6 +31,7 @@ _SIMILAR_NAMES = {  # of columns that are ignored, but were probably meant as th
 }
 _UNKNOWN = frozenset(("", "-", "--", "–", "—", "?", "n/a", "null", "\\n"))
 _CONTROL = re.compile(r"[\x00-\x08\x0a-\x1f\x7f\ufffd]")
+_NETWORK_LINE = re.compile(r"^(?![ \t]*#).*?(?:\d\.\d+\.\d+\.\d|::|(?::\w{1,4}){7})", re.MULTILINE)
 _HINT = "use prefix zone isp region country, e.g. 103.21.0.0/16 mumbai jio west IN, and - for unknown values"
 _BLANKS_HINT = 'put a name with blanks in quotes, e.g. "new delhi"'
 
@@ -105,6 +106,13 @@ def parse_places(text: str, where: str) -> PlacesTable:
     Raises:
         ConfigError: a line is invalid, or there are too many.
     """
+    for excess in islice(
+        _NETWORK_LINE.finditer(text), NETWORKS_MAX, None
+    ):  # far sooner than parsing finds it
+        position = f"{where}:{text.count('\n', 0, excess.start()) + 1}"
+        raise ConfigError(
+            position, f"more than {NETWORKS_MAX:,} networks", "merge networks of the same place"
+        )
     table = PlacesTable()
     known = dict[tuple[str, ...], Place]()
     not_a_code: ConfigError | None = None
@@ -124,10 +132,6 @@ def parse_places(text: str, where: str) -> PlacesTable:
             country = ""
         if not table.add(network, place, country.upper()):
             raise ConfigError(position, f"{network} is listed twice", "remove one of them")
-        if len(table) > NETWORKS_MAX:
-            raise ConfigError(
-                position, f"more than {NETWORKS_MAX:,} networks", "merge networks of the same place"
-            )
     if not_a_code and table.countries:  # other lines have codes, so the column is meant for them
         raise not_a_code
     table.warn(not_a_code)  # a column with only names of countries is taken for a note

@@ -23,10 +23,10 @@ from cryptography.hazmat.primitives.asymmetric import padding, rsa
 from edge.config import TOKEN_FIELD
 from edge.config.cdns import CDNS_MAX, Cdn
 from edge.model import ConfigError
-from edge.net.text_files import SAVE_AS_UTF8, decode_text
+from edge.net.text_files import SAVE_AS_UTF8, decode_text, read_bytes
 from edge.public.signing.container import claim_for_prefix
 from edge.public.signing.formats.cloudfront import create_policy, encode
-from edge.public.signing.keys import parse_keys, read_keys_file
+from edge.public.signing.keys import parse_keys
 from edge.public.signing.token import create_token
 
 AKAMAI_FIELD = "hdnts"
@@ -69,7 +69,7 @@ def create_signer(cdn: Cdn) -> CdnSigner:
     Raises:
         ConfigError: the key file cannot be used.
     """
-    signer = CdnSigner(cdn, read_keys_file(cdn.signing_key_file, _field(cdn)))
+    signer = CdnSigner(cdn, read_bytes(cdn.signing_key_file, _field(cdn)))
     _sign_function(signer)
     return signer
 

@@ -12,7 +12,6 @@ Each key is used with its one algorithm only, whatever the header of a token say
 import base64
 import binascii
 import hashlib
-import pathlib
 import re
 import secrets
 from collections.abc import Mapping
@@ -26,7 +25,7 @@ from jwt.algorithms import ECAlgorithm, HMACAlgorithm, OKPAlgorithm
 from jwt.exceptions import PyJWTError
 
 from edge.model import ConfigError
-from edge.net.text_files import SAVE_AS_UTF8, decode_text
+from edge.net.text_files import SAVE_AS_UTF8, decode_text, read_bytes
 
 FIELD = "signing.keys_file"
 KEYS_MAX = 16
@@ -78,7 +77,7 @@ def read_keys(path: str, field: str = FIELD) -> tuple[Key, ...]:
     Raises:
         ConfigError: the file cannot be read, or has an invalid or unsupported key.
     """
-    return parse_keys(read_keys_file(path, field), path, field)
+    return parse_keys(read_bytes(path, field), path, field)
 
 
 def read_signing_key(path: str, key_id: str | None, field: str) -> Key:
@@ -94,20 +93,6 @@ def read_signing_key(path: str, key_id: str | None, field: str) -> Key:
         which = f"no private key with the id {key_id}" if key_id else "public keys only"
         raise ConfigError(field, f"{path} has {which}", "pass the file that `edge keygen --jwks` created")
     return matching[0]
-
-
-def read_keys_file(path: str, field: str) -> bytes:
-    """The contents of a keys file.
-
-    Raises:
-        ConfigError: it cannot be read.
-    """
-    try:
-        return pathlib.Path(path).read_bytes()
-    except OSError as error:
-        raise ConfigError(
-            field, f"{path} cannot be read: {error.strerror}", "name a file with keys"
-        ) from None
 
 
 def parse_keys(content: bytes, path: str, field: str) -> tuple[Key, ...]:

@@ -8,8 +8,9 @@ from edge.config.services import ServiceTable
 from edge.config.signing import KeysFile
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
+from edge.net.text_files import read_bytes
 from edge.public.signing.formats import verify_as
-from edge.public.signing.keys import Key, read_keys_file
+from edge.public.signing.keys import Key
 from edge.public.signing.other_keys import parse_keys_for
 from edge.public.signing.token import Grant, TokenError, renew_token
 
@@ -44,7 +45,7 @@ class TokenVerifier:
         Raises:
             ConfigError: the file cannot be used; the former keys stay.
         """
-        self.use_keys(read_keys_file(self.file.path, self.field))
+        self.use_keys(read_bytes(self.file.path, self.field))
 
     def use_keys(self, content: bytes) -> None:
         """As `read_keys`, with the contents of the file."""

@@ -4,7 +4,6 @@ A place is a zone, a region and a provider (ISP). The sites are those that have 
 """
 
 import hashlib
-import pathlib
 import re
 import zlib
 from functools import lru_cache, partial
@@ -12,12 +11,12 @@ from ipaddress import IPv4Address, IPv6Address
 from itertools import chain, islice
 
 from edge.config import RoutingConfig
-from edge.decide.viewers.places import FILE_MAX_BYTES, WARNINGS_MAX, PlacesTable, parse_places
+from edge.decide.viewers.places import WARNINGS_MAX, PlacesTable, parse_places
 from edge.decide.viewers.sites import Location, Sites
 from edge.http.request import Request
 from edge.model import ConfigError
 from edge.net.file_watcher import FileWatcher
-from edge.net.text_files import decode_text
+from edge.net.text_files import FILE_MAX_BYTES, decode_text, read_bytes
 from edge.public.viewers.geoip import Databases
 from edge.state.places import UNKNOWN_PLACE, Place
 
@@ -37,32 +36,22 @@ class PlacesFile:
         self.table = PlacesTable()
         self.digest = b""
         self.files = FileWatcher()
-        self._path = pathlib.Path(name)
+        self._path = name
         self.files.add((name,), self._read, must_exist=must_exist)
 
     def _read(self) -> None:
         """Read and parse the file. If that raises `ConfigError`, the former table stays in use."""
         path = self._path
         try:
-            with path.open("rb") as file:
-                raw = file.read(FILE_MAX_BYTES + 1)
-            text = decode_text(raw)
-        except OSError as error:
-            raise ConfigError(
-                _FIELD, f"{path} cannot be read: {error.strerror}", "name a readable file"
-            ) from None
+            text = decode_text(raw := read_bytes(path, _FIELD, FILE_MAX_BYTES))
         except UnicodeDecodeError as error:
             line = error.object.count(b"\n", 0, error.start) + 1
             hint = "save it as UTF-8; a MaxMind DB file belongs in routing.geoip_files"
             raise ConfigError(_FIELD, f"{path}:{line} is not UTF-8 text", hint) from None
-        if len(raw) > FILE_MAX_BYTES:
-            raise ConfigError(
-                _FIELD, f"{path} has more than {FILE_MAX_BYTES} bytes", "combine networks of the same place"
-            )
         if self.table and not text.strip():  # probably caught while it is being overwritten
             hint = "write a new file and rename it; to remove all networks, leave a comment in it"
             raise ConfigError(_FIELD, f"{path} is empty", hint)
-        self.table = parse_places(text, str(path))
+        self.table = parse_places(text, path)
         self.digest = hashlib.sha256(raw).digest()
 
 
