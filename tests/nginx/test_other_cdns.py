@@ -16,6 +16,7 @@ from edge.public.signing.container import claim_for_uri
 from leaks.derived_tokens import CDN, read_token
 from needs import needs
 from nginx.site import MPD, Site, nodes_for_viewers, reported, signing
+from programs import run_edge
 from public.signing.signer import HOST, Signer
 from public.stream import HLS, MAIN, MULTIVARIANT
 from wait import until
@@ -137,6 +138,7 @@ async def test_bound_holds_and_viewers_within_it_may_come_again(beside):
         now_sent = at_cdn(await beside.crowd(lambda _: MAIN)).keys()
         assert sent <= now_sent
         sent = set(now_sent)
+    beside.node.serving.on_event()  # ends all leases
     beside.decided.clear()
     full = beside.state.missed["full"]
     answers = await beside.crowd(lambda _: MAIN)
@@ -145,6 +147,16 @@ async def test_bound_holds_and_viewers_within_it_may_come_again(beside):
     assert beside.state.missed["full"] - full == CROWD - 100
     assert beside.node.serving.routes.refused == beside.state.missed["full"]
     beside.assert_few_decisions()
+
+
+async def test_followers_get_a_changed_url_and_none_after_a_drain(beside):
+    await beside.start('role = "share"\npercent = 100\n')
+    admin = f"--admin={beside.node.member.admin}"
+    assert len(at_cdn(await beside.crowd(lambda _: MAIN))) == CROWD
+    assert (await run_edge("cdns", "add", "other", f"--url={CDN}/new", admin)).exit_code == 0
+    assert list(at_cdn(await beside.crowd(lambda _: MAIN)).values()) == [f"{CDN}/new{MAIN}"] * CROWD
+    assert (await run_edge("cdns", "drain", "other", admin)).exit_code == 0
+    assert not at_cdn(await beside.crowd(lambda _: MAIN))
 
 
 async def test_degraded_node_sends_a_crowd_to_the_cdn(beside):

@@ -146,8 +146,7 @@ def _rows(text: str, where: str, table: PlacesTable) -> Iterator[tuple[str, dict
     The first line with content may be a header. It then sets the order of the columns and the preferred separator.
     """
     lines = text.splitlines()
-    filled = [line for line in lines if cut_comment(line)[0].strip()]
-    is_tabbed = is_tab_separated(filled)
+    is_tabbed = "\t" in text and is_tab_separated([line for line in lines if cut_comment(line)[0].strip()])
     names = _COLUMNS
     preferred_separator = "\t" if is_tabbed else ""
     is_first = True

@@ -68,9 +68,7 @@ class CdnOptions(NamedTuple):
     path: str  # as they know it
     query: str
     service: str
-    allowed: dict[
-        str, tuple[Cdn, float]
-    ]  # by name: the CDNs that the viewer may use, and until which Unix time
+    allowed: dict[str, tuple[Cdn, float]]  # those that the viewer may use, by name, and until which Unix time
     counted_at: tuple[str, ...]  # the CDNs whose bound has the viewer already
     share: tuple[str, ...]  # the CDN whose share includes the viewer, if there is one
 
@@ -144,9 +142,8 @@ class CdnRedirects:
             self._counters = []
         if (options := self._options) is None or (need is Need.SHARE and not options.share):
             return None
-        asked = CdnQuery(
-            request.viewer, options.service, lambda cdn: cdn.name in options.allowed, self._count
-        )
+        allowed = options.allowed
+        asked = CdnQuery(request.viewer, options.service, lambda cdn: cdn.name in allowed, self._count)
         cdn = self.selector.choose(need, asked, self._current_cluster().membership, time.monotonic())
         return CdnAnswer(cdn.name, self.url(cdn.name, options), REASONS[need]) if cdn else None
 
@@ -157,10 +154,8 @@ class CdnRedirects:
         lease.cdn_traits = options.traits
         lease.counters += tuple(self._counters)
         if lease.cdn and lease.cdn not in options.counted_at:
-            state = self.selector.by_name[lease.cdn]
-            reservation = state.reserve(
-                lease.viewers_max, self._current_cluster().membership, time.monotonic()
-            )
+            node = self._current_cluster().membership
+            reservation = self.selector.by_name[lease.cdn].reserve(lease.viewers_max, node, time.monotonic())
             lease.viewers_max = reservation.viewers
             lease.counters += (reservation.use,)
 

@@ -8,7 +8,7 @@ import pytest
 
 from decide.views import node, view
 from edge.config.cdns import Cdn
-from edge.decide.routing.cdns import CdnQuery, CdnSelector, Membership, Need, viewers_max
+from edge.decide.routing.cdns import RESERVED_S, CdnQuery, CdnSelector, Membership, Need, viewers_max
 from edge.model import Status, incarnation_of
 
 URL = "https://cdn.example.com"
@@ -122,3 +122,16 @@ def test_steered_players_would_stay_within_the_bound_if_all_nodes_failed():
     assert named(role="failover") == 1000
     assert named(role="share", percent=5) == 0
     assert named(signing="akamai", signing_key_file="key") == 0  # segments would have no token
+
+
+def test_room_that_is_reserved_for_followers_counts_towards_the_bound_until_it_is_free():
+    selector = CdnSelector([Cdn(name="a", url="https://a.example.com", max_mbps=1000, viewer_kbps=1000)])
+    [state] = selector.states
+    reserved = sum(state.reserve(math.inf, Membership(), 0.0).viewers for _ in range(200))
+    assert 400 < reserved <= 500
+
+    def sent(now):
+        queries = (CdnQuery(f"{now} {number}") for number in range(1000))
+        return sum(selector.choose(Need.OVERFLOW, query, Membership(), now) is not None for query in queries)
+
+    assert (sent(1.0), sent(RESERVED_S)) == (1000 - reserved, reserved)
