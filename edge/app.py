@@ -248,6 +248,7 @@ class Node:
             # Routing
             self.rerouter = Rerouter(config, gossip, serving, events, on_event)
             self._cdn_registry = CdnRegistry(events, self.cdns, lambda: self.services.protection)
+            events.subscribe(CDN_CHANGES, lambda _: serving.on_event())  # ends the leases of workers
             self._agent = Agent(gossip.view, self._takes_no_viewers, on_event)
             self.way_in = WayInMonitor(
                 config=config,
