@@ -15,6 +15,7 @@ from edge.player.requester import CmcdMode
 
 _NAME = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)  # of a header or cookie (RFC 9110 §5.6.2)
 _TOKEN = re.compile(r"[!-~]+")
+_TOKENS_MAX_BYTES = 256 << 20  # each worker process gets a copy
 _OPTIONS = (
     click.option(
         "--tokens",
@@ -104,7 +105,7 @@ def _check_url(template: str, ticket: Ticket) -> None:
 
 
 def _read_tokens(path: str) -> tuple[str, ...]:
-    lines = [line.strip() for line in read_text(path, "--tokens").splitlines()]
+    lines = [line.strip() for line in read_text(path, "--tokens", bytes_max=_TOKENS_MAX_BYTES).splitlines()]
     for number, line in enumerate(lines, 1):
         if line and not _TOKEN.fullmatch(line):
             problem = "has a space or a letter that is not ASCII"
