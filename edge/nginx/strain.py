@@ -59,7 +59,8 @@ class StrainMeter:
             main if main >= PROCESSOR_FULL else 0.0,  # its time does not grow with the viewers
         )
         queue_s = max([self.status.delay_s, *(report.lag_s for report in self.workers.reports.values())])
-        return Strain(max(shares), queue_s, self.status.lacks_connections)
+        waiting = 1 - own.cores / busy if (busy := sum(own.busy.values())) else 0.0
+        return Strain(max(shares), queue_s, self.status.lacks_connections, waiting)
 
     def _read_nginx(self) -> tuple[Reading, float]:
         """The times of nginx's processes, as far as they are known, and the cores that they may use."""

@@ -12,9 +12,10 @@ import pytest
 from edge.config.sizing import NginxSizing
 from edge.decide.overload.judge import Strain
 from edge.net.machine import cores_limit
-from edge.net.processor import ProcessorMeter, ProcessorUsage, read_processes
+from edge.net.processor import ProcessorMeter, ProcessorUsage, Reading, Times, read_processes
 from edge.nginx.shared_folder import SharedFolder
 from edge.nginx.strain import StrainMeter
+from edge.state.overload.session_queue import Arrivals
 from needs import needs
 from nginx.site import backend
 from public.stream import HLS, MAIN, MULTIVARIANT
@@ -37,6 +38,29 @@ def test_nginx_in_another_container_is_as_busy_as_its_workers_or_its_quota(tmp_p
         (tmp_path / "processor").write_text("\n".join(lines))
         strain = meter.measure()
     assert strain.processor == pytest.approx(share)
+
+
+@pytest.mark.parametrize(("running_s", "is_waiting"), [(0.2, True), (0.9, False)])
+@pytest.mark.parametrize(("turned_away", "warning"), [(0, "is full with"), (5, "more sessions arrive")])
+async def test_warnings_say_if_a_busy_worker_mostly_waits_for_a_core(
+    running, tmp_path, caplog, *, running_s, is_waiting, turned_away, warning
+):
+    worker = ProcessorMeter()
+    worker.update(Reading(1.0, {7: Times(0.0, 0.0)}))
+    meter = meter_of(tmp_path)
+    meter._own.update = lambda _: worker.update(Reading(2.0, {7: Times(running_s, 1 - running_s)}))
+    strain = meter.measure()
+    assert strain.processor == pytest.approx(1.0)
+    (node,) = await running.start_nodes("pune", monsoon__enabled="false")
+    overload = node.serving.overload
+    for number in range(200):
+        node.traffic.add_viewer(str(number), "", time.monotonic())
+    overload.session_queue.add_arrivals(Arrivals(0, turned_away))
+    for _ in range(10):
+        overload.on_strain(strain, 200)
+        await asyncio.sleep(0.5)
+    [message] = [one.message for one in caplog.records if warning in one.message]
+    assert ("mostly wait for a core" in message) is is_waiting
 
 
 def test_a_process_that_always_has_work_is_busy_however_many_others_run():

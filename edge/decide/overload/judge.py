@@ -44,6 +44,7 @@ class Strain(NamedTuple):
     processor: float = 0.0  # share of the time, 0 to 1
     queue_s: float = 0.0  # for which requests wait in nginx or a worker process
     lacks_connections: bool = False
+    waiting: float = 0.0  # share of their busy time in which the node's own processes waited for a core
 
 
 class Limit(StrEnum):

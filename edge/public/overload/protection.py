@@ -23,11 +23,13 @@ from edge.state.view import ClusterView
 log = logging.getLogger(__name__)
 
 _WARN_EVERY_S = 60.0
+_WAITING_HIGH = 0.5
+_WAITING = "; its processes mostly wait for a core, because of other programs or a CPU limit"
 _PRIORITIES = {Content.LIVE: Priority.LIVE, Content.DVR: Priority.DVR, Content.VOD: Priority.VOD}
 _WHY_FULL = {
     Limit.BANDWIDTH: "they use its bandwidth",
     Limit.LAG: "its event loop is late",
-    Limit.PROCESSOR: "they use the processor time that it has",
+    Limit.PROCESSOR: "they use the processor time that it has{waiting}",
     Limit.QUEUE: "requests wait in nginx or a worker process",
     Limit.CONNECTIONS: "it has no connections left, or no memory for more",
 }
@@ -52,6 +54,7 @@ class Overload:
         self.session_queue = SessionQueue()
         self.shed = dict.fromkeys(REFUSALS, 0)  # requests that the policy has ruled out, by reason
         self._growth = Growth()  # foresees how fast the audience grows
+        self._waiting_hint = ""  # for warnings, since the operator sees processes that use little time
         self._warn_at = 0.0  # monotonic time before which no further warning is logged
 
     def priority_of(self, target: str) -> Priority:
@@ -63,13 +66,14 @@ class Overload:
         now = time.monotonic()
         arrivals = self.session_queue.take_arrivals()
         self.judge.on_strain(strain, viewers, renditions, arrivals, now)
+        self._waiting_hint = _WAITING if strain.waiting >= _WAITING_HIGH else ""
         if not self.config.admission.enabled:
             return
         self.session_queue.set_rate(self.judge.session_rate.per_s, now)
         if arrivals.turned_away:
             self._warn(
                 f"more sessions arrive than this node has processor time to begin beside its {viewers} viewers: "
-                "it redirects or refuses the others; add nodes or cores"
+                f"it redirects or refuses the others{self._waiting_hint}; add nodes or cores"
             )
 
     def update_bandwidth(
@@ -98,7 +102,8 @@ class Overload:
         if viewers >= capacity.viewers and capacity.limit in _WHY_FULL:
             count = self.config.node.capacity
             although = f", although node.capacity is {count}" if count else ""
-            self._warn(f"this node is full with {viewers} viewers{although}: {_WHY_FULL[capacity.limit]}")
+            why = _WHY_FULL[capacity.limit].format(waiting=self._waiting_hint)
+            self._warn(f"this node is full with {viewers} viewers{although}: {why}")
 
     def warn_of_refusal(self) -> None:
         """A new session has found no room at any node. Tell the operator if `node.capacity` is to blame here."""
