@@ -7,10 +7,11 @@ their common beginning, so a few purges cover all of a broadcast, and leave its 
 import re
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from dataclasses import dataclass, field
 from os.path import commonprefix
 from string import digits
 from urllib.parse import urlsplit
+
+from msgspec import Struct, field
 
 from edge.cache.purge import Purge
 from edge.cache.segment_names import PATTERNS_MAX, folder_of
@@ -39,8 +40,7 @@ _DIGITS = re.compile("[0-9]+")
 _ANY = "\n"  # ends a URI that stands for all with this beginning; no real one has a line feed
 
 
-@dataclass(slots=True)
-class Broadcast:
+class Broadcast(Struct):
     """What one playlist has listed since its numbers began. Times are those at which its origin had a version."""
 
     timeline: Timeline

@@ -120,12 +120,16 @@ class EdgeCache(NodeCache):
 
     async def fill(self, request: Request) -> Response:
         """The whole response, from disk or from a fill. A stale one is served as far as that is allowed."""
-        with suppress(BrokenBodyError):
-            for _ in range(2):  # once more if the origin has just replaced a large body
+        for _ in range(2):
+            try:
                 response = await self._find(request, request.key)
-                with suppress(ChangedBodyError):
-                    await _begin_sliced(request, response)
-                    return response
+                if isinstance(response.body, SlicedBody):
+                    await _begin_sliced(request, response, response.body)
+            except ChangedBodyError:  # the origin has just replaced a large body
+                continue
+            except BrokenBodyError:
+                break
+            return response
         return failure_response(502, "the origin's response is incomplete\n")
 
     async def _find(self, request: Request, key: CacheKey) -> Response:
@@ -372,11 +376,10 @@ def _if_accepted(request: Request, stored: StoredResponse | None) -> StoredRespo
     return None if is_refused else stored
 
 
-async def _begin_sliced(request: Request, response: Response) -> None:
+async def _begin_sliced(request: Request, response: Response, body: SlicedBody) -> None:
     """Wait for the first bytes of a large body."""
-    body = response.body
     # If the origin sends no ranges, they come late. Another node would take the silence for a failure.
-    if not isinstance(body, SlicedBody) or (request.client is Client.PEER and not body.has_ranges):
+    if request.client is Client.PEER and not body.has_ranges:
         return
     if span := _sent_range(request, response):
         await body.begin(span.first, span.last + 1)

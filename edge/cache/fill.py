@@ -4,10 +4,10 @@ import asyncio
 import logging
 from collections.abc import Collection
 from contextlib import suppress
-from dataclasses import KW_ONLY, dataclass, field
+from dataclasses import KW_ONLY, dataclass
 from enum import Enum
-from typing import NamedTuple
 
+from msgspec import Struct, field
 from msgspec.structs import replace
 
 from edge.cache.bodies_in_flight import BodiesInFlight
@@ -49,7 +49,7 @@ class State(Enum):
     FAILED = "has ended without one"
 
 
-class FillResult(NamedTuple):
+class FillResult(Struct, frozen=True):
     """A response for the requests that wait. The body may still be arriving."""
 
     response: StoredResponse
@@ -62,8 +62,7 @@ class FillResult(NamedTuple):
 Outcome = FillResult | Failure
 
 
-@dataclass(slots=True, eq=False)
-class Fill:
+class Fill(Struct, eq=False):
     """A fill in flight. A purge may mark it in any state; requests that already wait still get its response."""
 
     fetch: Fetch  # of the request that caused it

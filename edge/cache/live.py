@@ -17,6 +17,7 @@ from edge.cache.segment_names import (
     folder_of,
     following,
     media_names,
+    split_listed,
     split_number,
 )
 from edge.cache.upstream.fetch import Expected, Listing
@@ -142,7 +143,7 @@ class LiveStreams:
         recent = playlist.segments[-_LISTED_MAX:]
         segments = [key_of(segment.uri) for segment in recent if not segment.is_gap]
         listed = [key_of(part.uri) for part in parts] + segments
-        newest = key_of(last.uri)
+        newest = key_of(last.uri) if last.is_gap else segments[-1]
         hinted = [key_of(uri) for hint in playlist.preload_hints[-1:] if (uri := hint.text("URI"))]
         listings = dict.fromkeys(following(newest), Listing.NEXT) | dict.fromkeys(listed, Listing.LISTED)
         listings |= dict.fromkeys(hinted, Listing.HINTED)
@@ -183,7 +184,7 @@ class LiveStreams:
                 self._listed_by.put(key, path)
         last = {
             pattern: (number, number - before)
-            for (earlier, before), (pattern, number) in pairwise(sorted(map(split_number, whole)))
+            for (earlier, before), (pattern, number) in pairwise(sorted(map(split_listed, whole)))
             if earlier == pattern
         }
         for pattern, (number, step) in last.items():

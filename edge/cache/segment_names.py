@@ -75,6 +75,7 @@ def _split_number(target: str) -> tuple[str, int]:
 
 
 split_number = cached_split(1024)  # small, because the main process has it too
+split_listed = cached_split(2 * PATTERNS_MAX)  # each version of a playlist repeats most of its segments
 
 
 def _find_number(target: str) -> tuple[str, str, str]:

@@ -202,8 +202,8 @@ def _viewer_headers(
     The fields of a response that a 304 renews stay if the 304 does not have them.
     """
     headers = {**(renewed.headers if renewed else CORS), "Accept-Ranges": "bytes"}
-    for name in (*_KNOWN_FIELDS, *_KNOWN_LISTS):
-        value = joined_field(received, name) if name in _KNOWN_LISTS else received.get(name)
+    for name in filter(received.__contains__, _KNOWN_FIELDS + _KNOWN_LISTS):
+        value = joined_field(received, name) if name in _KNOWN_LISTS else received[name]
         if value and not (renewed and name == "Content-Encoding"):
             headers[name] = value
     for_connection = {name.strip().lower() for name in joined_field(received, "Connection").split(",")}

@@ -5,7 +5,7 @@ It links the pattern, template or folder of media to their playlist, and that to
 
 import math
 from collections.abc import Callable, Iterable, Mapping
-from itertools import islice
+from itertools import chain, islice
 from typing import Annotated, NamedTuple
 
 from msgspec import Meta
@@ -157,7 +157,7 @@ class Tracks:
             return path
         if kind_of(path) is Kind.PLAYLIST:
             return None
-        names = (split_number(target)[0], *templates_of(path))
+        names = chain(split_number(target)[:1], templates_of(path))
         return next((name for name in names if name in self.links), None) or folder_above(path, self.links)
 
     def _stream_of(self, playlist: str) -> str:

@@ -44,12 +44,11 @@ class Versions:
     def describe(self, fetch: Fetch) -> Fetch:
         """A request with what playlists say of its object. What another node has said counts if that knows more."""
         own = self.live.expected(fetch.key)
-        stream, origin, _ = fetch.source
         is_own_better = own is not None and (
             fetch.expected is None or (own.is_listed and not fetch.is_listed)
         )
-        if origin and not (is_own_better and own and own.is_listed):
-            source = self.streams.media_source(stream, origin)
+        if fetch.source.origin and not (is_own_better and own and own.is_listed):
+            source = self.streams.media_source(fetch.source.stream, fetch.source.origin)
         else:
             source = self.streams.source_of(fetch.key)
         return replace(fetch, expected=own if is_own_better else fetch.expected, source=source)
@@ -86,7 +85,8 @@ class Versions:
         """Other nodes may have old objects without knowing the playlist, so the one that asks the origin tells them."""
         streams = self.streams
         now = self.clock()
-        stream, _, is_exclusive = streams.media_source(streams.name_of(key.path), playlist.origin)
+        stream = streams.name_of(key.path)
+        is_exclusive = streams.media_source(stream, playlist.origin).is_exclusive
         purges = self.broadcasts.outdated_by(
             key, playlist, now - playlist.age_s(now), is_exclusive=is_exclusive
         )

@@ -11,15 +11,13 @@ from collections.abc import Mapping
 from enum import Enum
 from typing import NamedTuple
 
-from edge.cache.segment_names import PATTERNS_MAX, cached_split, split_number
+from edge.cache.segment_names import split_listed, split_number
 from edge.http.keys import Kind, kind_of, linked_target, path_of, without_directives
 from edge.playlists.hls import MediaPlaylist
 from edge.state.bounded import TrackedDict
 
 LIVE_EDGE_S = 60.0  # players buffer a few target durations; a viewer further behind watches the past
 _HOLDS_S = 30.0  # what a live playlist has said, against other playlists
-# Each version of a live playlist repeats most of its segments, so these have a larger cache.
-_split_listed = cached_split(2 * PATTERNS_MAX)
 
 
 class Content(Enum):
@@ -80,7 +78,7 @@ def _live_part(path: str, playlist: MediaPlaylist) -> dict[str, float]:
     for segment in reversed(playlist.segments):
         if left_s <= 0:
             break
-        pattern, number = _split_listed(linked_target(path, segment.uri))
+        pattern, number = split_listed(linked_target(path, segment.uri))
         live_from[pattern] = min(number, live_from.get(pattern, math.inf))
         left_s -= segment.duration_s
     # A query may select a short window, such as the last 20 s, while viewers with another query get more of the same

@@ -12,11 +12,7 @@ def field_lines(headers: Mapping[str, str], name: str) -> list[str]:
     """The values of all lines of a field, without empty ones."""
     if name not in headers:
         return []
-    lines = (
-        headers.getall(name, ())
-        if isinstance(headers, (MultiDict, MultiDictProxy))
-        else [headers.get(name, "")]
-    )
+    lines = headers.getall(name) if isinstance(headers, (MultiDict, MultiDictProxy)) else [headers[name]]
     return list(filter(None, lines))
 
 

@@ -96,13 +96,10 @@ class CacheKey(Struct, frozen=True, eq=False, gc=False):
     target: str  # with the query
     kind: Kind
     text: str
+    # Whether the origin may delay its response until the requested playlist exists (RFC 8216bis §6.2.5.2)
+    is_blocking_reload: bool
     languages: str = ""  # of a variant
     slice: Slice | None = None
-
-    @property
-    def is_blocking_reload(self) -> bool:
-        """Whether the origin may delay its response until the requested playlist exists (RFC 8216bis §6.2.5.2)."""
-        return "_HLS_msn=" in self.target
 
     def of_variant(self, languages: str, digest: str) -> CacheKey:
         """The key of a variant of the object; without languages and digest, that of the object."""
@@ -202,7 +199,8 @@ def without_directives(key: str) -> str:
 
 def has_one_spelling(target: str) -> bool:
     """Whether all players request a URI as it is listed. To add CMCD, those in browsers encode its query anew."""
-    query = target.partition("?")[2]
+    if not (query := target.partition("?")[2]):
+        return True
     return query == urlencode(parse_qsl(query, keep_blank_values=True), safe="*").replace("~", "%7E")
 
 

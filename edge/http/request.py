@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 from enum import Enum
-from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -29,7 +28,7 @@ class Client(Enum):
     FRONT = "front"  # the cache in front of this node, which passes it on to a viewer and may store it
 
 
-class Relay(NamedTuple):
+class Relay(Struct, frozen=True, gc=False):
     """What the viewer's worker process knows of a request. It may give the response to other viewers as well."""
 
     is_watching: bool  # whether the viewer has a session on this node
@@ -118,4 +117,4 @@ def client_name(address: str, agent: str) -> str:
 
 def has_credentials(forwarded: Forwarded) -> bool:
     """Whether the origin gets credentials of the viewer, so that its response may be only for this viewer."""
-    return any(forwarded.get(name) is not None for name in CREDENTIALS)
+    return bool(forwarded) and any(forwarded.get(name) is not None for name in CREDENTIALS)

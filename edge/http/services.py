@@ -92,7 +92,7 @@ class ServiceIndex:
         service = self.table.of_path(path) or DEFAULT_SERVICE
         rule = self._rules.get(service.name)
         target = normal_target(f"{path}?{rule.apply(query) if rule else query}")
-        return CacheKey(service, path_of(target), target, kind_of(path), target)
+        return CacheKey(service, path_of(target), target, kind_of(path), target, "_HLS_msn=" in target)
 
     def text_of(self, target: str) -> str:
         """The text of `key_of`; "" if the target is invalid."""

@@ -9,7 +9,7 @@ The gate also sets priorities. Running sessions never wait here. New ones begin 
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from enum import Enum, auto
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from msgspec import Struct
 
@@ -82,7 +82,7 @@ class GateSnapshot(Struct, frozen=True, gc=False):
     may_be_outdated: bool = False  # this process may lack a purge or a revocation
 
 
-class PlaylistRole(NamedTuple):
+class PlaylistRole(Struct, frozen=True, gc=False):
     """What the name of a playlist does not tell."""
 
     begins_session: bool  # it is a multivariant playlist or an MPD

@@ -8,7 +8,7 @@ from aiohttp import web
 
 from cache.fake_origin import MEDIA_PLAYLIST, PLAYLIST, SEGMENT, ask, edge_cache
 from edge.cache.live import LiveStreams
-from edge.cache.upstream.fetch import Listing
+from edge.cache.upstream.fetch import Expected, Listing
 from edge.cache.upstream.peer import LISTING_HEADER, expected_by
 from edge.http.services import ServiceIndex
 from edge.playlists.parse import parse_playlist
@@ -122,8 +122,8 @@ def test_the_next_number_is_formatted_like_the_last(newest, following):
     live, key_of = LiveStreams(time.monotonic), ServiceIndex().key_of
     body = f"#EXTM3U\n#EXT-X-TARGETDURATION:6\n#EXTINF:6,\n{newest}\n".encode()
     live.learn("/live/a.m3u8", parse_playlist(body))
-    assert live.expected(key_of(f"/live/{following}")) == ((Listing.NEXT, 6.0) if following else None)
-    assert live.expected(key_of(f"/live/{newest}")) == (Listing.LISTED, 6.0)
+    assert live.expected(key_of(f"/live/{following}")) == (Expected(Listing.NEXT, 6.0) if following else None)
+    assert live.expected(key_of(f"/live/{newest}")) == Expected(Listing.LISTED, 6.0)
     live.learn("/live/a.m3u8", parse_playlist(body + b"#EXT-X-ENDLIST\n"))
     assert live.expected(key_of(f"/live/{following}")) is None
 
@@ -133,7 +133,9 @@ def test_the_next_number_is_formatted_like_the_last(newest, following):
     [("2", 2.0), ("0.5", 0.5), ("", 0), ("x", 0), ("-1", 0), ("nan", 0), ("inf", 0), ("61", 0)],
 )
 def test_durations_from_other_nodes_are_validated(field, told):
-    assert expected_by({LISTING_HEADER: f"hinted {field}"}) == ((Listing.HINTED, told) if told else None)
+    assert expected_by({LISTING_HEADER: f"hinted {field}"}) == (
+        Expected(Listing.HINTED, told) if told else None
+    )
     assert expected_by({LISTING_HEADER: f"other {field}"}) is None
 
 

@@ -9,15 +9,15 @@ import asyncio
 import math
 import re
 import zlib
-from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from fnmatch import fnmatchcase
 from functools import partial
-from typing import Any
 from weakref import WeakValueDictionary
 
 import aiohttp
+from msgspec import Struct
 from multidict import CIMultiDict
 from yarl import URL
 
@@ -41,7 +41,24 @@ _FIELD_MAX_BYTES = 70 * 1024  # CDNs accept response headers of 69 KB, which may
 # Some load balancers add this with their cookie. It is about that field only (RFC 9111 §5.2.2.4).
 _ABOUT_COOKIES = re.compile(r'\s*(no-cache|private)="?set-cookie"?\s*(,\s*|$)', re.IGNORECASE)
 
-_Read = Callable[[aiohttp.ClientResponse, ArrivingBody], Coroutine[Any, Any, None]]
+_IsLost = Callable[[], bool] | None
+
+
+class _Transfer(Struct, eq=False):
+    """What one request holds: a slot of the service's connections, and its response."""
+
+    slots: SharedLimit | None = None
+    response: aiohttp.ClientResponse | None = None
+    is_streamed: bool = False  # then it lasts for as long as the body arrives
+
+    def free_slot(self) -> None:
+        if self.slots:
+            self.slots.release(self)
+
+    def close(self) -> None:
+        if self.response:
+            self.response.close()
+        self.free_slot()
 
 
 @dataclass(eq=False, repr=False)
@@ -94,7 +111,7 @@ class UpstreamClient:
         tls: ClientTls,
         slow_at: float = math.inf,
         *,
-        is_lost: Callable[[], bool] | None = None,
+        is_lost: _IsLost = None,
     ) -> UpstreamResponse:
         """Send a GET request with the conditions of `fetch` and further `fields`; `is_lost` is given for nodes.
 
@@ -106,11 +123,12 @@ class UpstreamClient:
         headers = {"Accept-Encoding": "identity", "User-Agent": "edge", "Via": f"1.1 {self.name}"}
         headers |= {**fetch.fields, **fields, "CDN-Loop": fetch.cdn_loop.after(self.name).field}
         timeout = asyncio.timeout_at(min(slow_at, fetch.deadline))
-        with self._failures(url, timeout, fetch), ExitStack() as release:
+        transfer = _Transfer()
+        try:
             async with timeout:
-                slot = release.enter_context(ExitStack())
                 if not (fetch.origin_hold_s or fetch.is_probe):
-                    await self._take_slot(fetch, url, slot)
+                    transfer.slots = self._slots_at(fetch, url)
+                    await transfer.slots.take(transfer, fetch.claim or FillClaim(fetch.key.service.name))
                 connect_s = self.settings.connect_timeout_s
                 if not fetch.has_alternative:  # it ends before the deadline, so that the failure has its name
                     connect_s = max(connect_s, min(fetch.left_s, PATIENT_S) - _MOMENT_S)
@@ -122,31 +140,32 @@ class UpstreamClient:
                     ssl=tls.context,
                     server_hostname=tls.name if url.scheme == "https" else None,
                 )
-                release.callback(response.close)
+                transfer.response = response
                 if slow_at < fetch.deadline:
                     timeout.reschedule(fetch.deadline)
                 delay_s = self.clock() - started_at
                 _check_status(response, fetch, is_node=is_lost is not None)
-                body = await self._receive(
-                    response, fetch, release, partial(self._read, fetch, slot, is_lost)
-                )
+                body = await self._receive(response, fetch, transfer, is_lost)
+        except (UpstreamError, aiohttp.ClientError, TimeoutError) as error:
+            is_slow = timeout.expired() and timeout.when() != fetch.deadline
+            raise self._on_failure(url, _failure_of(error, is_slow=is_slow)) from None
+        finally:
+            if not transfer.is_streamed:
+                transfer.close()
         received = UpstreamResponse(response.status, CIMultiDict(response.headers), body, delay_s)
         _drop_cookies(received.headers, fetch.key.service.ignore_cookies)
         return _as_whole(received, fetch, self.settings.object_max_bytes)
 
-    async def _take_slot(self, fetch: Fetch, url: URL, release: ExitStack) -> None:
-        """Wait until the service may use one more connection to a server, which it has until `release`."""
-        service = fetch.key.service.name
-        holder = object()
-        if (slots := self._slots.get(place := (service, url.raw_authority))) is None:
+    def _slots_at(self, fetch: Fetch, url: URL) -> SharedLimit:
+        """The connections that the service may have to a server."""
+        if (slots := self._slots.get(place := (fetch.key.service.name, url.raw_authority))) is None:
             slots = self._slots[place] = SharedLimit(self.settings.connections_max, is_of_one_service=True)
-        await slots.take(holder, fetch.claim or FillClaim(service))
-        release.callback(slots.release, holder)
+        return slots
 
     async def _receive(
-        self, response: aiohttp.ClientResponse, fetch: Fetch, release: ExitStack, read: _Read
+        self, response: aiohttp.ClientResponse, fetch: Fetch, transfer: _Transfer, is_lost: _IsLost
     ) -> bytes | ArrivingBody:
-        """The body. If it is streamed, `release` is put off until it has ended."""
+        """The body. If it is streamed, it closes the `transfer` at its end."""
         size = response.content_length
         size_max = self.settings.object_max_bytes
         size_max = max(size_max, SLICE_BYTES) if fetch.key.slice else size_max
@@ -168,10 +187,10 @@ class UpstreamClient:
                     return bytes(content)
                 content += piece
             raise UpstreamError(Failure.TOO_LARGE)
-        body = ArrivingBody(size, size_max, partial(read, response))
+        body = ArrivingBody(size, size_max, partial(self._read, fetch, transfer, is_lost))
         body.add(bytes(content))
-        later = release.pop_all()
-        body.reading.add_done_callback(lambda _: later.close())  # it may be cancelled before it begins
+        transfer.is_streamed = True
+        body.reading.add_done_callback(lambda _: transfer.close())  # it may be cancelled before it begins
         # Nothing is read before the caller has decided whether to request slices.
         if (size or 0) > LARGE_BYTES:
             return body
@@ -185,15 +204,10 @@ class UpstreamClient:
         body.reading.result()
         return body.finish()
 
-    async def _read(
-        self,
-        fetch: Fetch,
-        slot: ExitStack,
-        is_lost: Callable[[], bool] | None,
-        response: aiohttp.ClientResponse,
-        body: ArrivingBody,
-    ) -> None:
+    async def _read(self, fetch: Fetch, transfer: _Transfer, is_lost: _IsLost, body: ArrivingBody) -> None:
         """Receive a streamed body. After a short pause, it is given up only if another source would do better."""
+        response = transfer.response
+        assert response
         has_rest = fetch.key.slice or (body.size and response.headers.get("ETag", "").startswith('"'))
         # A node may only pass on the pause of the origin.
         is_replaceable = fetch.has_alternative and (has_rest or (fetch.expected and not is_lost))
@@ -210,10 +224,9 @@ class UpstreamClient:
                 is_gone = (body.is_stalled or is_urgent) and is_lost and is_lost()
                 is_in_vain = is_gone or (body.is_stalled and is_replaceable) or paused_s >= PATIENT_S
                 if is_in_vain or error.failure is not Failure.TIMEOUT:
-                    self._on_failure(response.url, error.failure)
-                    raise
+                    raise self._on_failure(response.url, error.failure) from None
             if not body.is_shared:  # it has the pace of a viewer, for whom other fills must not wait
-                slot.close()
+                transfer.free_slot()
             await body.wait_until_needed()
 
     async def _read_piece(self, response: aiohttp.ClientResponse, pause_s: float) -> bytes:
@@ -232,25 +245,11 @@ class UpstreamClient:
         except aiohttp.ClientError:
             raise UpstreamError(Failure.BROKEN) from None
 
-    @contextmanager
-    def _failures(self, url: URL, timeout: asyncio.Timeout, fetch: Fetch) -> Iterator[None]:
-        """Convert errors to `UpstreamError`, and act on them."""
-        try:
-            yield
-        except UpstreamError as error:
-            self._on_failure(url, error.failure)
-            raise
-        except (aiohttp.ClientError, TimeoutError) as error:
-            failure = next(failure for kind, failure in _FAILURES if isinstance(error, kind))
-            if timeout.expired() and timeout.when() != fetch.deadline:
-                failure = Failure.SLOW
-            self._on_failure(url, failure)
-            raise UpstreamError(failure) from None
-
-    def _on_failure(self, url: URL, failure: Failure) -> None:
-        """If the server fails in any way, look up its name again: it may have moved."""
+    def _on_failure(self, url: URL, failure: Failure) -> UpstreamError:
+        """The error to raise. If the server fails in any way, its name is looked up again: it may have moved."""
         if failure.is_servers_fault:
             self.look_up_again(url)
+        return UpstreamError(failure)
 
 
 _FAILURES = (  # subclasses first
@@ -260,6 +259,12 @@ _FAILURES = (  # subclasses first
     (aiohttp.ClientConnectorError, Failure.CONNECT),
     (aiohttp.ClientError, Failure.BROKEN),
 )
+
+
+def _failure_of(error: Exception, *, is_slow: bool) -> Failure:
+    if isinstance(error, UpstreamError):
+        return error.failure
+    return Failure.SLOW if is_slow else next(name for kind, name in _FAILURES if isinstance(error, kind))
 
 
 def parse_url(text: str) -> URL:

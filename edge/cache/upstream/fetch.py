@@ -4,7 +4,7 @@ import asyncio
 import math
 from collections.abc import Mapping
 from enum import Enum, StrEnum
-from typing import NamedTuple, Self
+from typing import Self
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -125,7 +125,7 @@ class UpstreamError(Exception):
         self.failure = failure
 
 
-class CdnLoop(NamedTuple):
+class CdnLoop(Struct, frozen=True, gc=False):
     """The CDN-Loop field of a request (RFC 8586), which the origin may refuse."""
 
     field: str = ""
@@ -163,7 +163,7 @@ class Listing(Enum):
     HINTED = "hinted"  # a preload hint: the origin holds the request until it exists
 
 
-class Expected(NamedTuple):
+class Expected(Struct, frozen=True, gc=False):
     """A segment that exists, or will soon, although an origin may say that it is missing."""
 
     listing: Listing
@@ -175,7 +175,7 @@ class Expected(NamedTuple):
         return self.listing in (Listing.LISTED, Listing.HINTED)
 
 
-class Source(NamedTuple):
+class Source(Struct, frozen=True, gc=False):
     """Where an object of a live stream comes from."""
 
     stream: str = ""  # see `edge.cache.upstream.streams`; empty: it belongs to none that is known

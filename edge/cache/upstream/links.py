@@ -84,8 +84,8 @@ class OriginLinks:
         """Whether second requests for slow objects would only add to the delay."""
         return service in self._links and self._links[service].state.is_congested(time.monotonic())
 
-    async def wait_for_turn(self, fetch: Fetch, release: ExitStack) -> None:
-        """On a short link, recordings are fetched one at a time, and begin between live segments.
+    async def wait_for_turn(self, fetch: Fetch) -> ExitStack | None:
+        """On a short link, recordings take turns, which begin between live segments. The caller closes its turn.
 
         Raises:
             UpstreamError: the turn does not come in time, or it is a prefetch or a segment of a withdrawn rendition.
@@ -93,7 +93,7 @@ class OriginLinks:
         service = fetch.key.service.name
         target = fetch.key.target
         if not self.is_congested(service):
-            return
+            return None
         if fetch.is_prefetch:  # copies in other zones are behind the link, too
             raise UpstreamError(Failure.THIN_LINK)
         link = self._links[service]
@@ -101,13 +101,15 @@ class OriginLinks:
         if self.live.listed_by(target) in link.state.withdrawn and not fetch.cdn_loop.from_peer:
             raise UpstreamError(Failure.THIN_LINK)
         if not (link.state.is_short(time.monotonic()) and self.live.is_recording(target)):
-            return
+            return None
         try:
             async with asyncio.timeout(fetch.left_s / 2):
-                await link.recordings.acquire()
-                release.callback(link.recordings.release)
-                while arriving := [body.reading for body in link.arriving if not body.reading.done()]:
-                    await asyncio.wait(arriving)
+                with ExitStack() as turn:
+                    await link.recordings.acquire()
+                    turn.callback(link.recordings.release)
+                    while arriving := [body.reading for body in link.arriving if not body.reading.done()]:
+                        await asyncio.wait(arriving)
+                    return turn.pop_all()
         except TimeoutError:
             raise UpstreamError(Failure.THIN_LINK) from None
 

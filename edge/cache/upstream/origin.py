@@ -88,9 +88,10 @@ class Origin:
         Raises:
             UpstreamError: all attempts failed that the budgets and the deadline allow.
         """
-        stream, wanted, is_exclusive = fetch.source
+        wanted = fetch.source.origin
+        is_exclusive = fetch.source.is_exclusive
         clock = self.clock
-        path = stream or fetch.key.path
+        path = fetch.source.stream or fetch.key.path
         self._retries[fetch.is_of_stream].add(self._shared.settings.retry_share)
         self._failovers[fetch.is_of_stream].add(self._shared.settings.retry_share)
         is_live_media = fetch.expected or (wanted and fetch.key.kind in MEDIA)

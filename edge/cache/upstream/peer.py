@@ -173,10 +173,9 @@ class Peers:
         elif self.purges.purged_since(key.target, parse_tags(headers).valid, asked_at + held_s - age_s):
             failure = Failure.PURGED
         else:
-            stream, origin, _ = source_in(headers)
-            completeness = _completeness_in(headers)
-            response = replace(response, headers=_with_lifetime(headers), age_s=age_s)
-            response = replace(response, origin=origin, stream=stream, completeness=completeness)
+            source = source_in(headers)
+            response = replace(response, headers=_with_lifetime(headers), age_s=age_s, stream=source.stream)
+            response = replace(response, origin=source.origin, completeness=_completeness_in(headers))
             return read_content(fetch, response, self._clock())
         response.discard()
         raise UpstreamError(failure)

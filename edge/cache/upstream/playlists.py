@@ -114,7 +114,7 @@ class PlaylistFetcher:
 
     async def _fetch_unlisted(self, origin: Origin, fetch: Fetch) -> UpstreamResponse:
         """Media that no playlist lists. Another origin's copy is kept only for an aligned MPD without a timeline."""
-        stream, wanted, _ = fetch.source
+        wanted = fetch.source.origin
         try:
             response = await origin.fetch(fetch, partial(self.own.reopen, origin))
         except UpstreamError:
@@ -124,9 +124,9 @@ class PlaylistFetcher:
             self._on_missing_media(origin, fetch)
         if response.origin == wanted or response.status not in DELIVERED:
             return response
-        target = self._streams.playlist_of(fetch.key) or stream
+        target = self._streams.playlist_of(fetch.key) or fetch.source.stream
         try:
-            is_mpd = not stream.endswith(".m3u8")
+            is_mpd = not fetch.source.stream.endswith(".m3u8")
             mpds = await self.own.mpds(origin, target, wanted, response.origin) if is_mpd else []
         except asyncio.CancelledError:
             response.discard()
@@ -330,7 +330,7 @@ class _Run:
     async def check(self, name: str, *, as_fill: bool = False) -> None:
         """Ask one origin for the playlist as it is now. With `as_fill`, that is what viewers have."""
         key = self.fetch.key
-        plain = replace(key, target=without_directives(key.target))
+        plain = replace(key, target=without_directives(key.target), is_blocking_reload=False)
         fetch = replace(self.fetch, key=plain, fields={}, stale=None)
         # A paused origin may have recovered, and a stream does not leave it on suspicion.
         ask = partial(self._origin.check, fetch, name, even_if_paused=name == self.watch.current)

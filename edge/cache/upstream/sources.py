@@ -7,11 +7,12 @@ import asyncio
 import dataclasses
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack
 from dataclasses import KW_ONLY, dataclass
 from functools import partial
 from typing import Any, NamedTuple
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from edge.cache.counters import CacheCounters
@@ -49,8 +50,7 @@ class Cluster(NamedTuple):
     is_lost: Callable[[str], bool] = lambda _: False  # whether the node with a name is suspect or unreachable
 
 
-@dataclass(slots=True, eq=False)
-class _Attempt:
+class _Attempt(Struct, eq=False):
     """A request to one source."""
 
     source: FillSource
@@ -119,8 +119,11 @@ class Sources:
         if (origin := self.origins.by_service.get(fetch.key.service.name)) is None:
             raise UpstreamError(Failure.OTHER_SERVICE)
         self.playlists.on_fill(origin, fetch)
-        with self._attempting(fetch) as attempts, ExitStack() as turn:
-            await self.remedies.links.wait_for_turn(fetch, turn)
+        target = fetch.key.target
+        attempts: list[_Attempt] = []
+        turn = None
+        try:
+            turn = await self.remedies.links.wait_for_turn(fetch)
             if not self.cluster:
                 return self._follow(fetch, origin, turn, ORIGIN, await self.playlists.fetch(origin, fetch))
             for patience_s in self._ask_next(fetch, origin, attempts):
@@ -129,16 +132,8 @@ class Sources:
             if first := await self._first_response(attempts, math.inf, last=True):
                 return self._follow(fetch, origin, turn, *first)
             raise UpstreamError(_failure_of(attempts))
-
-    @contextmanager
-    def _attempting(self, fetch: Fetch) -> Iterator[list[_Attempt]]:
-        """The attempts of a fetch. At its end, those in flight are given up."""
-        target = fetch.key.target
-        attempts = list[_Attempt]()
-        try:
-            yield attempts
-        except UpstreamError as error:
-            self._record_failure(fetch, error)
+        except BaseException as error:
+            self._on_end(fetch, turn, error)
             raise
         finally:
             for attempt in attempts:
@@ -200,31 +195,30 @@ class Sources:
         yield from last
 
     def _follow(
-        self, fetch: Fetch, origin: Origin, turn: ExitStack, node: str, response: UpstreamResponse
+        self, fetch: Fetch, origin: Origin, turn: ExitStack | None, node: str, response: UpstreamResponse
     ) -> UpstreamResponse:
         """Learn from how the response of a source arrives. It keeps the `turn` on the link until then."""
         if isinstance(body := response.body, ArrivingBody):
-            body.reading.add_done_callback(partial(self._on_body_end, fetch, response, turn.pop_all()))
+            body.reading.add_done_callback(
+                lambda done: self._on_end(
+                    fetch, turn, None if done.cancelled() else done.exception() or response
+                )
+            )
         else:
-            self._record_response(fetch, response)
+            self._on_end(fetch, turn, response)
         self.remedies.links.watch(fetch, response, partial(self._other_way, fetch, origin, node))
         return response
 
-    def _on_body_end(
-        self, fetch: Fetch, response: UpstreamResponse, turn: ExitStack, reading: asyncio.Future[None]
+    def _on_end(
+        self, fetch: Fetch, turn: ExitStack | None, result: UpstreamResponse | BaseException | None
     ) -> None:
-        turn.close()
-        if reading.cancelled():
-            return
-        if error := reading.exception():
-            self._record_failure(fetch, error)
-        else:
-            self._record_response(fetch, response)
-
-    def _record_failure(self, fetch: Fetch, error: BaseException) -> None:
-        """Count a failure against the origin, unless it says nothing about it."""
-        if isinstance(error, UpstreamError) and error.failure.is_servers_fault:
-            self._record(fetch, failed=True, is_certain=error.failure.is_unconnected)
+        """End the turn of a fetch on the link, and count its result unless that says nothing about the origin."""
+        if turn:
+            turn.close()
+        if isinstance(result, UpstreamResponse):
+            self._record_response(fetch, result)
+        elif isinstance(result, UpstreamError) and result.failure.is_servers_fault:
+            self._record(fetch, failed=True, is_certain=result.failure.is_unconnected)
 
     def _record_response(self, fetch: Fetch, response: UpstreamResponse) -> None:
         """Count a response for or against the origin. Other nodes have old live media even while it is down."""
@@ -239,7 +233,7 @@ class Sources:
     def _record(self, fetch: Fetch, *, failed: bool, is_certain: bool = False) -> None:
         """Count a fill for outages. A failure that may be due to its URL counts only while no origin works."""
         key = fetch.key
-        origin = self.origins.by_service.get(fetch.key.service.name)
+        origin = self.origins.by_service.get(key.service.name)
         if not failed or is_certain or (origin and origin.pool.is_down) or self.streams.is_evidence(fetch):
             self.remedies.outages.on_fill(key.service.name, key.path, fetch.source.stream, failed=failed)
 

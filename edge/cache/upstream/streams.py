@@ -13,7 +13,7 @@ from itertools import takewhile
 from typing import NamedTuple
 
 from edge.cache.purge import Purge
-from edge.cache.segment_names import PATTERNS_MAX, find_media, media_names, split_number
+from edge.cache.segment_names import PATTERNS_MAX, find_media, media_names, split_listed, split_number
 from edge.cache.tracks import Tracks
 from edge.cache.upstream.fetch import GONE, NO_SOURCE, Failure, Fetch, Source, UpstreamResponse
 from edge.cache.upstream.peer import is_stale_copy
@@ -376,4 +376,4 @@ class Streams:
 
 
 def _patterns_of(targets: Iterable[str]) -> set[str]:
-    return {split_number(target)[0] for target in targets}
+    return {split_listed(target)[0] for target in targets}

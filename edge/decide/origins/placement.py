@@ -68,7 +68,7 @@ def fill_sources(
     This is a generator because most fills need one source only, and ranking all nodes is expensive.
     """
     me = view.me
-    zone = view.own_zone
+    zone = me.member.zone if me else ""
     # A request that has come from another zone goes to no further node, which rules out loops.
     if me is None or (hops and not _all_in_zone(zone, hops, view)):
         yield ORIGIN

@@ -192,9 +192,8 @@ class PlaylistWatch:
 
     def stuck(self) -> Stuck | None:
         """Why the viewers of the stream get nothing new; None unless this playlist shows that they do not."""
-        if self._is_blank_alternative or not self.is_evidence(self.served.origin):
-            return None
-        return self.served.stuck()
+        stuck = self.served.stuck()
+        return stuck if stuck and not self._is_blank_alternative and self.is_evidence(stuck.origin) else None
 
     def is_sound(self, origin: str) -> bool:
         """Whether the playlist was live and on time at the latest answer of an origin."""

@@ -8,8 +8,9 @@ import asyncio
 import math
 import time
 from collections.abc import Awaitable, Callable, Hashable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
+from msgspec import Struct, field
 from msgspec.structs import replace
 
 from edge.cache.base import NodeCache
@@ -32,8 +33,7 @@ _JOINS_MAX = 4
 Forward = Callable[[Transaction], Awaitable[Reply | NoReply]]
 
 
-@dataclass(slots=True, eq=False)
-class _Leader:
+class _Leader(Struct, eq=False):
     """A request that was forwarded."""
 
     result: asyncio.Future[Reply | NoReply] = field(default_factory=asyncio.Future)

@@ -1,7 +1,6 @@
 """Responds to nginx's cache fills: nginx may store some of the responses, and only forwards the others."""
 
 import time
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
@@ -160,10 +159,11 @@ class FillResponder:
         """A worker's side of the `barrier`. Return a reason if nginx must not store the response after all."""
         if not self.writes.add(write):
             return _BUSY
-        reason = _BUSY
-        with suppress(TimeoutError):
+        try:
             await self.main.catch_up()
             reason = self._if_purged(request, stored)
+        except TimeoutError:
+            reason = _BUSY
         if reason:
             self.on_sent(write, 0)
             return reason

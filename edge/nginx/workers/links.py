@@ -10,10 +10,10 @@ import itertools
 import socket
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from contextlib import aclosing, suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-import msgspec
+from msgspec.structs import replace
 
 from edge.cache.settings import PATIENT_S
 from edge.config import Config
@@ -100,9 +100,7 @@ class _Link:
 
     def _for_sending(self, reply: Reply) -> Reply | _Streamed:
         body = reply.response.body
-        copy = replace(
-            reply, response=msgspec.structs.replace(reply.response, body=b"", stored=None), on_sent=None
-        )
+        copy = replace(reply, response=replace(reply.response, body=b"", stored=None), on_sent=None)
         if not isinstance(body, Body) and (len(body) <= PIECE_BYTES or reply.response.has_token):
             copy.response.body = bytes(body)
             if reply.on_sent:

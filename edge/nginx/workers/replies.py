@@ -2,11 +2,12 @@
 
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
 from email.utils import formatdate
 from enum import Enum, auto
 from functools import lru_cache
 from http import HTTPStatus
+
+from msgspec import Struct
 
 from edge.http.body import ArrivingBody, Body
 from edge.http.response import Response
@@ -34,8 +35,7 @@ class RelayedBody(ArrivingBody):
             self.cancel()
 
 
-@dataclass(slots=True)
-class Reply:
+class Reply(Struct):
     """A response, and what the viewer's worker needs to know of its object."""
 
     response: Response

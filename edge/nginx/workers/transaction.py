@@ -2,7 +2,8 @@
 
 from collections.abc import Hashable
 from contextlib import suppress
-from dataclasses import dataclass
+
+from msgspec import Struct
 
 from edge.http.cors import page_of
 from edge.http.keys import without_directives
@@ -28,8 +29,7 @@ from edge.public.viewers.geo import Locator
 _KEY_FIELDS = (CACHE_FILL, "Host", "Range", "If-Range", "CDN-Loop")
 
 
-@dataclass(slots=True)
-class Transaction:
+class Transaction(Struct):
     """One request in the viewer's worker."""
 
     request: Request  # with its `Relay`
