@@ -28,8 +28,11 @@ _CURVE = "world-cup-final"
 _VIEWERS_MIN = 8  # so that each fault meets both players in both cities
 _SESSION_S = (120, 900)
 _TICK_S = 0.25
-_CROWD_A_TICK = 4  # at most so many come at once, and one distant viewer
-_CROWD_FIRST = 100
+_CROWD_A_TICK = 4  # at most so many come or leave at once, and one distant viewer
+_CROWD_FIRST = 30
+_ESTIMATES = 6  # of the crowd that fits, each from the cost of the last
+_GROWTH_MAX = 4
+_NEAR = 0.03
 _CLIMB_S = 10.0  # in which a viewer reaches the highest bitrate
 _MEASURED_S = 6.0
 _LOGIN_ALL_S = 40.0
@@ -100,9 +103,14 @@ class Audience:
             return
         without = await self._busy_share_with(0)
         crowd = _CROWD_FIRST
-        while (busy := await self._busy_share_with(crowd)) < BUSY_SHARE and crowd < CROWD_MAX:
+        for _ in range(_ESTIMATES):
+            busy = await self._busy_share_with(crowd)
+            if abs(busy - BUSY_SHARE) < _NEAR:
+                return
             factor = (BUSY_SHARE - without) / max(0.01, busy - without)
-            crowd = min(CROWD_MAX, round(crowd * min(4.0, max(1.1, factor))))
+            crowd = min(CROWD_MAX, max(_CROWD_FIRST, round(crowd * min(_GROWTH_MAX, factor))))
+            if crowd == self.crowd:
+                return
 
     async def log_in_again(self) -> None:
         """End the present sessions one by one, as when their tokens expire. New ones take their place."""
@@ -112,13 +120,13 @@ class Audience:
             await asyncio.sleep(min(1.0, _LOGIN_ALL_S / len(numbers)))
 
     async def _busy_share_with(self, crowd: int) -> float:
-        arrive_s = (crowd - self.crowd) / _CROWD_A_TICK * _TICK_S
+        arrive_s = abs(crowd - self.crowd) / _CROWD_A_TICK * _TICK_S
         self.crowd = crowd
         await asyncio.sleep(arrive_s + _CLIMB_S)
         before = read_ticks()
         await asyncio.sleep(_MEASURED_S)
         busy = busiest_share([before, read_ticks()])
-        self._record.add_note(f"with a crowd of {crowd}, the cores are {busy:.0%} busy")
+        self._record.say(f"  with a crowd of {crowd}, the cores are {busy:.0%} busy")
         return busy
 
     def _approach(self, wanted: int, step: int, *, is_in_crowd: bool) -> None:
@@ -128,7 +136,8 @@ class Audience:
             if session.is_in_crowd == is_in_crowd
         }
         if len(present) > wanted:
-            self._leave(self._rng.choice(list(present)))
+            for number in self._rng.sample(list(present), min(step, len(present) - wanted)):
+                self._leave(number)
         elif len(present) < wanted:
             kinds = Counter((session.city.name, session.player) for session in present.values())
             for _ in range(min(step, wanted - len(present))):

@@ -10,7 +10,9 @@ from pathlib import Path
 
 _COMMAND_S = 240.0
 _WAIT_S = 240.0
-_NICENESS = 10  # real hosts have cores of their own, so a command on one takes no time from the viewers of others
+_NICENESS = (
+    10  # real hosts have cores of their own, so a command on one takes no time from the viewers of others
+)
 
 
 class StepError(Exception):

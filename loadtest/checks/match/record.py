@@ -39,7 +39,7 @@ class Record:
         self.periods = [Period("the first viewers come", 0.0)]
         self.peak_viewers = 0  # simulated ones
         self._viewers: dict[str, int] = {}  # by city
-        self._say = say
+        self.say = say
         self._began = time.monotonic()
         self._wall_offset_s = time.time() - self._began
 
@@ -56,7 +56,7 @@ class Record:
     def begin(self, name: str) -> Period:
         """Begin the next period."""
         self.periods.append(Period(name, self.now_s))
-        self._say(name)
+        self.say(name)
         return self.period
 
     def note_players(self, city: str, news: News) -> None:
@@ -98,5 +98,5 @@ class Record:
     def add_problem(self, text: str) -> None:
         """Note something that must not happen."""
         if text not in self.period.problems:
-            self._say(f"  PROBLEM: {text}")
+            self.say(f"  PROBLEM: {text}")
         self.period.problems[text] += 1
