@@ -122,3 +122,16 @@ async def test_a_proxy_in_the_environment_is_not_used(serve, client, monkeypatch
     monkeypatch.setenv("http_proxy", await serve(OK % 5, b"proxy"))
     monkeypatch.setenv("no_proxy", "")
     assert (await client.get(await serve(OK % 6, b"server"))).body == b"server"
+
+
+async def test_a_request_that_gets_nothing_counts_no_bytes_of_the_one_before(serve, client):
+    url = await serve(OK % 1000, bytes(1000))
+    sizes = []
+    await client.get(url)
+    assert (await client.get("http://127.0.0.1:9/", on_bytes=sizes.append)).problem == "unreachable"
+    await client.get(url)
+    request = asyncio.create_task(client.get(url, on_bytes=sizes.append))
+    await asyncio.sleep(0)
+    request.cancel()
+    await asyncio.wait([request])
+    assert sum(sizes) == 0
