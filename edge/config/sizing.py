@@ -34,7 +34,7 @@ _WORKER_BYTES = 512 << 20  # for a worker process and its viewers, with the buff
 _NGINX_WORKER_BYTES = 128 << 20
 _CONNECTION_BYTES = 8 * 1024
 _TLS_CONNECTION_BYTES = 32 * 1024
-# Viewers at 2 Mb/s for each core, without and with TLS, as in docs/sizing.md.
+# Viewers at 2 Mb/s for each core, without and with TLS, on a usual server.
 _USUAL_VIEWERS = {"nginx": (1300, 550), "embedded": (1000, 400)}
 _ESTIMATE_MIN = 100
 _ESTIMATE_MAX = 32_000  # they need 64 Gb/s, so more cores rarely help

@@ -77,12 +77,13 @@ class Ticket:
         options: dict[int, object] = {
             # With one for all, refused viewers would look like one player that tries again.
             pycurl.USERAGENT: f"edge-loadtest ({self.name})",
-            pycurl.CAINFO: authorities_file(access.ca_file),
             pycurl.HTTP_VERSION: pycurl.CURL_HTTP_VERSION_2TLS
             if access.http2
             else pycurl.CURL_HTTP_VERSION_1_1,
             pycurl.PIPEWAIT: access.http2,  # for the connection that is being made, in place of a second one
         }
+        if authorities := authorities_file(access.ca_file):
+            options[pycurl.CAINFO] = authorities
         if self.address:
             options[pycurl.INTERFACE] = f"host!{self.address}"
         if access.connect_to:
@@ -105,7 +106,7 @@ def authorities_file(ca_file: str) -> str:
     """A file with the system's authorities and those in `ca_file`; raises OSError if that has none."""
     system = ssl.get_default_verify_paths().cafile
     if not ca_file:
-        return system or os.devnull
+        return system or ""
     ssl.create_default_context(cafile=ca_file)
     paths = filter(None, (system, ca_file))
     with tempfile.TemporaryFile() as file:

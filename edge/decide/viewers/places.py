@@ -106,9 +106,8 @@ def parse_places(text: str, where: str) -> PlacesTable:
     Raises:
         ConfigError: a line is invalid, or there are too many.
     """
-    for excess in islice(
-        _NETWORK_LINE.finditer(text), NETWORKS_MAX, None
-    ):  # far sooner than parsing finds it
+    # Counting is far quicker than parsing.
+    if excess := next(islice(_NETWORK_LINE.finditer(text), NETWORKS_MAX, None), None):
         position = f"{where}:{text.count('\n', 0, excess.start()) + 1}"
         raise ConfigError(
             position, f"more than {NETWORKS_MAX:,} networks", "merge networks of the same place"

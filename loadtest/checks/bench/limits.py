@@ -11,7 +11,7 @@ import os
 import tempfile
 import time
 from collections.abc import Awaitable, Callable, Iterator
-from contextlib import AbstractContextManager, ExitStack, aclosing, closing, contextmanager
+from contextlib import AbstractContextManager, AsyncExitStack, ExitStack, aclosing, closing, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -40,6 +40,7 @@ _SAMPLE_S = 2 * SEGMENT_S
 _RUN_S = 8 * SEGMENT_S
 _LAST_SHARE = 0.05  # of the viewers; they arrive under the limit, which shows that the node still admits them
 _GROWTH_MAX = 6  # from the small load to the full one; more would follow from noise
+_USED_MIN = 0.55  # of the limit
 _RETRIES = 2
 _SMALLER = 0.75
 _CDN = '[[cdns]]\nname = "other"\nurl = "{url}"\nrole = "share"\npercent = 10\n'
@@ -131,24 +132,33 @@ class _Meter:
 
 
 async def _attempt(subject: Subject, group: CpuLimit, cores: float, small: int, load: int) -> Run:
-    """Run `load` under the limit; 0: as much as the `small` load promises."""
+    """Run `load` under the limit; 0: as much as the `small` load promises, and more if that leaves too much unused."""
     meter = _Meter(subject.processes)
-    try:
+
+    def planned(measured: int) -> int:
+        return round(measured * min(_GROWTH_MAX, PLANNED_SHARE * cores / max(1e-6, meter.cores - idle)))
+
+    async def run_limited(load: int) -> Run:
+        meter.before = partial(group.apply, subject.processes, cores + idle)
+        results = await subject.carry(load, _RUN_S, meter.measuring())
+        return Run(load, faults_of(results), meter.cores / (cores + idle))
+
+    async with AsyncExitStack() as stack:
         if subject.few:
+            await stack.enter_async_context(aclosing(subject.few))
             await subject.few.add(VIEWERS_EACH, SEGMENT_S / 2)
         await asyncio.sleep(SEGMENT_S / 2)
         with meter.measuring():
             await asyncio.sleep(SEGMENT_S)
         idle = meter.cores
-        if not load:
-            await subject.carry(small, _SAMPLE_S, meter.measuring())
-            load = round(small * min(_GROWTH_MAX, PLANNED_SHARE * cores / max(1e-6, meter.cores - idle)))
-        meter.before = partial(group.apply, subject.processes, cores + idle)
-        results = await subject.carry(load, _RUN_S, meter.measuring())
-    finally:
-        if subject.few:
-            await subject.few.aclose()
-    return Run(load, faults_of(results), meter.cores / (cores + idle))
+        if load:
+            return await run_limited(load)
+        await subject.carry(small, _SAMPLE_S, meter.measuring())
+        run = await run_limited(planned(small))
+        if run.faults or run.used_share > _USED_MIN:
+            return run
+        larger = await run_limited(planned(run.load))  # each unit costs less at a higher load
+        return run._replace(too_much=larger.load) if larger.faults else larger
 
 
 @contextmanager

@@ -24,7 +24,7 @@ def benchmarks_page(entries: Entries) -> str:
     lines = [
         "# Benchmarks",
         "",
-        "`make bench` writes this page and benchmarks.json, within an hour on two cores.",
+        "`make bench` writes this page and benchmarks.json.",
         "[Sizing](sizing.md) has the capacity of a node.",
         "",
         f"## Missed targets: {len(missed)} of {targets}",
