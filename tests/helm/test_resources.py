@@ -56,12 +56,11 @@ def test_amounts_follow_the_capacity_that_the_program_reads(values):
 
 
 @pytest.mark.parametrize(("column", "values"), [("plain", ""), ("tls", f",{TLS}")])
-def test_nginx_requests_what_a_full_node_of_the_sizing_table_uses(column, values):
+def test_a_pod_requests_what_a_full_node_of_the_sizing_table_uses(column, values):
+    """The table counts nginx and the node's own processes. Benchmarks differ by half."""
     viewers = scaled_viewers(stored_values(), column, 1000, cores=16)
-    cpu = amounts(f"config.node.capacity={viewers}{values}", "nginx")[0]
-    assert int(cpu.removesuffix("m")) == pytest.approx(
-        0.6 * 16_000, rel=0.5
-    )  # benchmarks differ by that much
+    requests = [amounts(f"config.node.capacity={viewers}{values}", name)[0] for name in ("edge", "nginx")]
+    assert sum(int(cpu.removesuffix("m")) for cpu in requests) == pytest.approx(0.6 * 16_000, rel=0.5)
 
 
 def test_with_an_autoscaler_by_cpu_nginx_requests_less():

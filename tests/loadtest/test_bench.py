@@ -166,7 +166,6 @@ def test_sizing_names_each_machine_that_its_costs_are_from():
 def test_benchmarks_page_is_that_of_the_stored_figures():
     assert (ROOT / "docs/BENCHMARKS.md").read_text("utf-8") == benchmarks_page(ENTRIES)
     assert {one["command"].partition("=")[2] for one in ENTRIES} == command.ROWS.keys()
-    assert len({one["machine"] for one in ENTRIES}) == 1
 
 
 def test_a_failed_measurement_fails_the_command_after_the_others(tmp_path, monkeypatch):

@@ -141,6 +141,9 @@ async def _attempt(subject: Subject, group: CpuLimit, cores: float, small: int, 
     async def run_limited(load: int) -> Run:
         meter.before = partial(group.apply, subject.processes, cores + idle)
         results = await subject.carry(load, _RUN_S, meter.measuring())
+        group.apply(
+            subject.processes, os.process_cpu_count() or 1
+        )  # viewers arrive faster than the limit allows
         return Run(load, faults_of(results), meter.cores / (cores + idle))
 
     async with AsyncExitStack() as stack:
