@@ -158,7 +158,7 @@ async def edge_cache(origin: PretendOrigin, clock: Clock, cluster=None, **limits
 def public_server(cache, routes=None, routing=None, traffic=None) -> PublicServer:
     """A public port for a cache, without optional features. Every request with the field of nodes is one's."""
     parser = RequestParser(cache.services, Proxies(routing or RoutingConfig()), is_peer=lambda *_: True)
-    routes = routes or SimpleNamespace(zone_url="")  # a mock, for tests that route nobody
+    routes = routes or SimpleNamespace(zone_url="", cdns=None)  # a mock, for tests that route nobody
     return PublicServer(parser, cache, traffic or Traffic(), routes, PublicFeatures())
 
 
