@@ -146,7 +146,7 @@ class CdnState:
         return self.viewers(now) > 0 and viewer in self._sessions
 
     def add(self, viewer: str, now: float) -> None:
-        """Count a viewer who was sent there. A CDN without a bound counts none."""
+        """Count a viewer who was sent to this CDN. Viewers are counted only if it has `max_mbps`."""
         if self.cdn.max_mbps and self.viewers(now) < SESSIONS_MAX:
             self._sessions.setdefault(viewer, now)
 
