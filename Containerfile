@@ -2,7 +2,7 @@
 # file. It uses nothing that needs BuildKit. `make image` adds reproducible layers and writes an archive.
 #
 # BASE is any image with Python 3.14 or newer, its venv module and its ensurepip. Give a digest to pin it for good.
-# EXTRA=tracing puts in what docs/reference/monitoring.md needs.
+# EXTRA=tracing puts in what docs/monitoring.md needs.
 ARG BASE=docker.io/library/python:3.14-slim-trixie
 
 FROM ${BASE} AS build

@@ -10,7 +10,7 @@ Variables:
 
     ARCH                amd64 or arm64, if not that of this machine; the builder must be able to emulate it. The files
                         then have it in their names, as in edge-image-arm64.tar
-    EXTRA=tracing       include the libraries for docs/reference/monitoring.md
+    EXTRA=tracing       include the libraries for docs/monitoring.md
     BUILDER             docker, buildah or podman
     IMAGE               name of the image, such as registry.example/edge:1; LOADTEST_IMAGE likewise
     BASE                base image. If the default cannot be pulled, a base is built from Debian's packages and

@@ -6,45 +6,59 @@
 import argparse
 import sys
 from pathlib import Path
-from typing import Any, get_args, get_origin, get_type_hints
+from typing import get_args, get_origin, get_type_hints
 
 ROOT = Path(__file__).resolve().parent.parent
 if str(ROOT) not in sys.path:
     sys.path.insert(0, str(ROOT))
 
-from edge.config import Config  # noqa: E402
+from edge.config import Config, field_types  # noqa: E402
 from edge.config.cdns import Cdn  # noqa: E402
-from edge.config.load import RELOADED_SECTIONS  # noqa: E402
 from edge.config.services import Service  # noqa: E402
 from edge.config.values import FieldType, accepted, default_of, example_of, fields_of  # noqa: E402
 
 PAGE = ROOT / "docs/SETTINGS.md"
 HEAD = """# Settings
 
-All settings of `edge run`. This page is generated from the code by `make settings ARGS=--write`; do not edit it.
+A cluster needs none of these to start. This page is generated from the code by `make settings ARGS=--write`.
 
-A setting can be a line in a TOML file, an environment variable or a flag. Flags override variables, and variables
-override the file, which `--config` or `EDGE_CONFIG` names. These three are the same:
+In a cluster file, write `section.field = value` below `[settings]`.
+[The chart has the same names](concepts.md#where-settings-go). `edge run` also takes variables and flags. Flags
+override variables, and variables override its file:
 
 ```text
-[gossip]                        EDGE_GOSSIP_TICK_MAX_S=800ms        --gossip-tick-max-s 800ms
-tick_max_s = "800ms"
+[log]                  EDGE_LOG_LEVEL=debug        --log-level debug
+level = "debug"
 ```
 
 - Numbers may have a unit: `10s`, `5m`, `1h30m`, `512MiB`, `1.5Mbit/s`, `40%`. Without one, they are in the unit that
   the table names.
 - Words may be in upper or lower case; `yes`, `on`, `no` and `off` are accepted for `true` and `false`.
 - In variables and flags, lists are separated by commas: `10.0.0.1:7700,10.0.0.2:7700`.
+- A change needs a restart, except in the section `log`, in services and CDNs, and where a file is reloaded.
 
-`edge config check FILE` checks a file. `edge config show` prints what a node would use and where each value comes
-from; give it the flags and variables of the node.
+`edge config show` prints what a node would use, and where each value comes from.
 """
-TABLE = "| setting | meaning | accepted | default | example |\n| --- | --- | --- | --- | --- |\n"
-RESTART = "A change needs a restart."
-RELOADED = "`SIGHUP` applies a change."
+TABLE = "| setting | meaning | accepted | default |\n| --- | --- | --- | --- |\n"
+COMMON = """
+    cache.services_file cache.s3_keys_file cache.shield_zone origin.check_path cache.fill_timeout_s
+    nginx.max_bytes cache.memory_bytes node.workers node.capacity admission.kbps node.drain_s
+    node.region node.tags routing.geoip_files routing.places_file routing.providers routing.trusted_proxies
+    dns.records_file signing.issuers admin.tokens_file
+    steering.enabled quality.reroute monsoon.enabled admission.enabled prewarm.enabled
+    log.level log.format log.access_path log.access_addresses
+""".split()  # noqa: SIM905
+# The other settings of gossip are the protocol's constants.
+GOSSIP_OF_OPERATORS = """
+    bind advertise backup_bind backup_advertise backup_kbps seeds keys_file datagram_bytes partner_regions quarantine
+    keep_s events_max members_max
+""".split()  # noqa: SIM905
+CONSTANTS = (
+    "**Leave these as they are.** They are settings for experiments and tests. "
+    "[PROTOCOL](PROTOCOL.md#reasons-for-defaults) has the reasons for their values."
+)
 # Lists of tables, which are in the same file or in that of `cache.services_file`.
 TABLES = {"services": Service, "cdns": Cdn}
-WATCHED = "The file may have several of these tables. A change applies within seconds, without a restart."
 
 
 def example(field: FieldType) -> str:
@@ -63,22 +77,30 @@ def example(field: FieldType) -> str:
 
 def page() -> str:
     """The text of docs/SETTINGS.md."""
-    parts = [HEAD]
-    for name, settings in get_type_hints(Config).items():
-        parts.append(_section(f"[{name}]", settings, RELOADED if name in RELOADED_SECTIONS else RESTART))
-    parts += [_section(f"[[{name}]]", settings, WATCHED) for name, settings in TABLES.items()]
-    return "\n".join(parts)
+    fields = {field.path: field for field in field_types()}
+    common = [fields[path] for path in COMMON]
+    constants = [
+        field
+        for field in fields.values()
+        if field.section == "gossip" and field.name not in GOSSIP_OF_OPERATORS
+    ]
+    parts = [HEAD, _section("Settings that operators set", "Most clusters need only a few of them.", common)]
+    for name, kind in (*TABLES.items(), *get_type_hints(Config).items()):
+        others = [field for field in fields_of(kind, name) if field not in (*common, *constants)]
+        parts.append(_section(f"[[{name}]]" if name in TABLES else f"[{name}]", kind.__doc__.strip(), others))
+    return "\n".join([*parts, _section("The protocol's constants", CONSTANTS, constants)])
 
 
-def _section(title: str, settings: type[Any], changes: str) -> str:
-    rows = "".join(_row(one) for one in fields_of(settings, title.strip("[]")))
-    return f"## {title}\n\n{(settings.__doc__ or '').strip()} {changes}\n\n{TABLE}{rows}"
+def _section(title: str, text: str, fields: list[FieldType]) -> str:
+    return f"## {title}\n\n{text}\n\n{TABLE}{''.join(map(_row, fields))}"
 
 
 def _row(field: FieldType) -> str:
-    default = f"`{text}`" if (text := default_of(field)) else ""
+    name = field.name if field.section in TABLES else field.path
     description = field.description.replace("*", "\\*")  # no emphasis
-    return f"| `{field.name}` | {description} | {accepted(field)} | {default} | `{example(field)}` |\n"
+    if default := default_of(field):
+        return f"| `{name}` | {description} | {accepted(field)} | `{default}` |\n"
+    return f"| `{name}` | {description} | {accepted(field)}: `{example(field).partition(' = ')[2]}` | |\n"
 
 
 def main() -> None:

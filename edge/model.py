@@ -290,7 +290,7 @@ class Load(Struct, frozen=True, array_like=True, gc=False):
     capacity: Streams  # viewers who fit at the bitrates that they want; 0: the node takes none
     health: Percent  # 100: healthy; 0: must not get viewers
     lag_ms: Count  # event-loop lag, milliseconds
-    level: Annotated[int, Meta(ge=0, le=4)] = 0  # level of degradation, 0: none (docs/reference/overload.md)
+    level: Annotated[int, Meta(ge=0, le=4)] = 0  # level of degradation, 0: none (docs/overload.md)
     bandwidth_kbps: Count = 0  # 0: unknown
     capacity_max: Streams = 0  # viewers who fit at the lowest bitrate; 0: no more than `capacity`
     bandwidth_source: Annotated[int, Meta(ge=0, lt=len(BANDWIDTH_SOURCES))] = 0  # an index of these

@@ -28,7 +28,7 @@ from edge.admin.revocations import RevocationsApi
 from edge.admin.schedule import ScheduleApi
 from edge.admin.signing_keys import SigningKeysApi
 from edge.admin.view_stream import ViewFeed
-from edge.chart_files import RUNBOOKS
+from edge.chart_files import runbooks
 from edge.decide.origins.stream_checks import CHECKS_PATH, StreamChecks
 from edge.dns.explain import DnsExplanation
 from edge.gossip.bulk import PATH as SYNC
@@ -331,8 +331,9 @@ class AdminApi:
 
 
 async def _runbook(request: web.Request) -> web.StreamResponse:
-    path = RUNBOOKS / f"{request.match_info['name']}.md"
-    return web.FileResponse(path, headers={"Content-Type": "text/plain; charset=utf-8"})
+    if text := runbooks().get(request.match_info["name"]):
+        return web.Response(text=text)
+    raise web.HTTPNotFound
 
 
 async def _handle_errors(handler: Handler, request: web.Request) -> web.StreamResponse:

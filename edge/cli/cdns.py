@@ -24,7 +24,7 @@ _PATH = "/v1/cdns"
 )
 @node_options
 def cdns(admin: str, output: str) -> None:
-    """List the other CDNs that viewers can be sent to. States and figures are those of one node."""
+    """List, add or drain other CDNs that get viewers. States and figures are those of one node."""
     if has_subcommand():
         return
     data = request(admin, _PATH)

@@ -55,7 +55,7 @@ def forget(name: str, majority: bool, admin: str, output: str) -> None:
 @click.command(epilog=examples("edge view", "edge view -o json"))
 @node_options
 def view(admin: str, output: str) -> None:
-    """Show members, load, popular segments and events."""
+    """Print the gossip state of one node. It has members, load, popular segments and events."""
     data = request(admin, "/v1/view")
     if output == "json":
         print_json(data)

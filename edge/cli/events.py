@@ -57,7 +57,7 @@ def wait_option(default: float | None) -> Callable[[Any], Any]:
 @wait_option(None)
 @order_options
 def event(key: str, body: str, wait_s: float | None, admin: str, output: str, **options: Any) -> None:
-    """Broadcast a custom event to all nodes.
+    """Send a message of your own to the handlers of all nodes.
 
     Each node passes KEY and BODY to the commands and webhooks that its setting node.event_handlers names for KEY.
 

@@ -28,7 +28,7 @@ Next steps:
    An Ingress in front of a --backup must accept ZONE-NAME too, unless you use --rewrite-host.
 3. Turn on BBR, which keeps viewers' bitrate under packet loss:
      {bbr}
-   For faster starts, run `sudo edge tune-tcp`, now and after each boot (docs/transport.md).
+   For faster starts, run `sudo edge tune-tcp`, now and after each boot (docs/tls.md).
 4. So that HAProxy is no single point of failure, run it on two machines: edge failover-config keepalived --help"""
 
 _KEEPALIVED_STEPS = """

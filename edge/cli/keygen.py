@@ -35,7 +35,7 @@ from edge.net.text_files import read_text
     "--to", metavar="FILE", help="Write it to this new file, with mode 0600 [default: standard output]."
 )
 def keygen(jwks: str | None, public: str | None, identity: str | None, to: str | None) -> None:
-    """Create a gossip key. Put it into the file that --gossip-keys-file names, on every node."""
+    """Create a cluster key, an admin token or a signing key. Without options, it prints one for the first two."""
     if identity:
         if jwks or public or to:
             hint = "create one key at a time"

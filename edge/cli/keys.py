@@ -31,7 +31,7 @@ _FORCE = click.option("--force", is_flag=True, help="Ignore members that are unr
     )
 )
 def keys() -> None:
-    """Rotate the gossip keys. Install the new key, use it, then remove the old key."""
+    """Replace the cluster's key, which encrypts gossip. Install the new key, use it, then remove the old key."""
 
 
 @keys.command("list")

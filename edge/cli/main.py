@@ -14,48 +14,66 @@ from edge.net.text import printable
 
 USAGE_ERROR = 2  # exit status for mistakes of the user, as for click's own usage errors
 _SUMMARY_MAX = 60  # characters
-# Where each command is. Only the one that is asked for is imported, so that nodes start faster and `edge keygen`
-# prints at once.
-COMMANDS = {
-    "cdns": "edge.cli.cdns:cdns",
-    "config": "edge.cli.config:config",
-    "demo": "edge.cli.demo:demo",
-    "demo-viewers": "edge.cli.demo:demo_viewers",
-    "doctor": "edge.cli.doctor:doctor",
-    "event": "edge.cli.events:event",
-    "events": "edge.cli.events:events",
-    "failover-config": "edge.cli.failover:failover_config",
-    "init": "edge.cli.init:init",
-    "keygen": "edge.cli.keygen:keygen",
-    "keys": "edge.cli.keys:keys",
-    "log-level": "edge.cli.log_level:log_level",
-    "members": "edge.cli.cluster:members",
-    "monitoring": "edge.cli.monitoring:monitoring",
-    "monsoon": "edge.cli.monsoon:monsoon",
-    "nginx": "edge.cli.nginx:nginx",
-    "nginx-config": "edge.cli.nginx:nginx_config",
-    "origin": "edge.cli.origin:origin",
-    "origins": "edge.cli.origins:origins",
-    "popular": "edge.cli.prewarm:popular",
-    "prewarm": "edge.cli.prewarm:prewarm",
-    "purge": "edge.cli.purge:purge",
-    "quality": "edge.cli.quality:quality",
-    "report": "edge.cli.report:report",
-    "revocations": "edge.cli.revoke:revocations",
-    "revoke": "edge.cli.revoke:revoke",
-    "route": "edge.cli.route:route",
-    "run": "edge.cli.node:run",
-    "schedule": "edge.cli.schedule:schedule",
-    "services": "edge.cli.services:services",
-    "shared-tokens": "edge.cli.revoke:shared_tokens",
-    "sign-url": "edge.cli.signing:sign_url",
-    "signing-keys": "edge.cli.signing_keys:signing_keys",
-    "top": "edge.cli.top:top",
-    "tune-tcp": "edge.cli.tune_tcp:tune_tcp",
-    "view": "edge.cli.cluster:view",
-    "wait": "edge.cli.wait:wait",
+# Where each command is, by task. Only the one that is asked for is imported, so that nodes start faster and
+# `edge keygen` prints at once.
+GROUPS = {
+    "Try it": {
+        "demo": "edge.cli.demo:demo",
+        "origin": "edge.cli.origin:origin",
+        "demo-viewers": "edge.cli.demo:demo_viewers",
+    },
+    "Set up": {
+        "init": "edge.cli.init:init",
+        "keygen": "edge.cli.keygen:keygen",
+        "config": "edge.cli.config:config",
+        "run": "edge.cli.node:run",
+        "nginx": "edge.cli.nginx:nginx",
+        "nginx-config": "edge.cli.nginx:nginx_config",
+        "failover-config": "edge.cli.failover:failover_config",
+        "tune-tcp": "edge.cli.tune_tcp:tune_tcp",
+        "monitoring": "edge.cli.monitoring:monitoring",
+    },
+    "Prepare for a match": {
+        "doctor": "edge.cli.doctor:doctor",
+        "schedule": "edge.cli.schedule:schedule",
+        "prewarm": "edge.cli.prewarm:prewarm",
+        "loadtest": "",  # in an extra, which an installation may lack
+    },
+    "Watch": {
+        "top": "edge.cli.top:top",
+        "members": "edge.cli.cluster:members",
+        "events": "edge.cli.events:events",
+        "quality": "edge.cli.quality:quality",
+        "report": "edge.cli.report:report",
+    },
+    "Act during a match": {
+        "purge": "edge.cli.purge:purge",
+        "origins": "edge.cli.origins:origins",
+        "cdns": "edge.cli.cdns:cdns",
+        "monsoon": "edge.cli.monsoon:monsoon",
+    },
+    "Sell access": {
+        "sign-url": "edge.cli.signing:sign_url",
+        "shared-tokens": "edge.cli.revoke:shared_tokens",
+        "revoke": "edge.cli.revoke:revoke",
+        "revocations": "edge.cli.revoke:revocations",
+        "signing-keys": "edge.cli.signing_keys:signing_keys",
+    },
+    "Maintain": {
+        "wait": "edge.cli.wait:wait",
+        "keys": "edge.cli.keys:keys",
+        "log-level": "edge.cli.log_level:log_level",
+        "event": "edge.cli.events:event",
+    },
+    "Look inside": {
+        "route": "edge.cli.route:route",
+        "services": "edge.cli.services:services",
+        "popular": "edge.cli.prewarm:popular",
+        "view": "edge.cli.cluster:view",
+    },
 }
-NAMES = sorted([*COMMANDS, "loadtest"])  # the latter is in an extra, which an installation may lack
+COMMANDS = {name: place for group in GROUPS.values() for name, place in group.items()}
+NAMES = sorted(COMMANDS)
 
 
 class Commands(click.Group):
@@ -70,16 +88,15 @@ class Commands(click.Group):
         return _import_command(cmd_name)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:  # noqa: ARG002
-        """List the commands with the first sentence of their help, which click would cut to the width of a line."""
-        shown = {
-            name: subcommand
-            for name in NAMES
-            if (subcommand := _import_command(name)) and not subcommand.hidden
-        }
-        with formatter.section("Commands"):
-            formatter.write_dl(
-                [(name, subcommand.get_short_help_str(_SUMMARY_MAX)) for name, subcommand in shown.items()]
-            )
+        """List the commands by task, with the first sentence of their help, which click would cut."""
+        width = max(map(len, NAMES))
+        for task, names in GROUPS.items():
+            with formatter.section(task):
+                formatter.write_dl(
+                    (name.ljust(width), command.get_short_help_str(_SUMMARY_MAX))
+                    for name in names
+                    if (command := _import_command(name)) and not command.hidden
+                )
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]

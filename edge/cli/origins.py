@@ -41,7 +41,7 @@ _HOST = click.option(
 )
 @node_options
 def origins(admin: str, output: str) -> None:
-    """List the origins, the best first. STATE says whether this node considers them healthy.
+    """List, add, drain or choose origins. The best is listed first, with its state as this node sees it.
 
     Below them are the live streams that are stuck or have moved. Then follows what `edge origins check`
     says of the streams that are watched at this node.

@@ -51,7 +51,7 @@ def revoke(
     output: str,
     **options: Any,
 ) -> None:
-    """Make every node refuse tokens, or all tokens of subscribers.
+    """Make every node refuse tokens or subscribers.
 
     Give a token whole, in a signed URL, or by its id from the access log or from `edge shared-tokens`. Give a
     subscriber by name (the claim `sub`), by the id in the access log, or by one of their tokens.

@@ -14,7 +14,7 @@ from edge.config.toml import read_toml
 from edge.config.values import FieldType, convert, fields_of
 from edge.model import ConfigError
 
-RELOADED_SECTIONS = ("log",)  # SIGHUP applies their changes; changes of all others need a restart
+_RELOADED_SECTIONS = ("log",)  # SIGHUP applies their changes; changes of all others need a restart
 # Variables that Kubernetes sets in every pod for a Service whose name begins with "edge-".
 _SERVICE_LINK = re.compile(r"_(SERVICE_(HOST|PORT\w*)|PORT(_\w+)?)$")
 
@@ -131,7 +131,7 @@ def changed_settings(old: Config, new: Config) -> list[str]:
         section, _, name = path.partition(".")
         return getattr(getattr(config, section), name)
 
-    paths = [field.path for field in field_types() if field.section not in RELOADED_SECTIONS]
+    paths = [field.path for field in field_types() if field.section not in _RELOADED_SECTIONS]
     return [path for path in paths if value(old, path) != value(new, path)]
 
 

@@ -30,5 +30,5 @@ def check_congestion_control(report: Diagnosis, node: NodeAnswer) -> None:
     if reply.congestion_control:
         level = "note"
         text += " This connection is local, so it does not show the effect of `edge tune-tcp`."
-    remedy = f"Run `{MAKE_BBR_DEFAULT}` on the server. For Kubernetes, see docs/reference/transport.md."
+    remedy = f"Run `{MAKE_BBR_DEFAULT}` on the server. For Kubernetes, see docs/tls.md."
     report.add(level, "transport", text, remedy, cause=name if reply.congestion_control else origin)

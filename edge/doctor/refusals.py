@@ -84,7 +84,11 @@ def _token(reason: str, with_token: str, reply: Reply, node: NodeAnswer | None) 
         ahead_s = at - reply.sent_at - (node.ahead_s if node else 0.0)
         when = f"it begins in {duration(ahead_s)}" if reason == "early" else f"{duration(ahead_s)} ago"
         fault += f" ({when}, by the clock of {'the node' if node else 'this machine'})"
-    return "access", fault, _TOKEN_REMEDIES.get(reason, "Give it only the claims that docs/signing.md lists.")
+    return (
+        "access",
+        fault,
+        _TOKEN_REMEDIES.get(reason, "Give it only the claims that docs/paid-access.md lists."),
+    )
 
 
 def _place(report: Diagnosis, reason: str, node: NodeAnswer | None) -> _Explanation:

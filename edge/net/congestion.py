@@ -49,7 +49,7 @@ def use_bbr(listeners: Iterable[socket.socket]) -> str:
             if not ipaddress.ip_address(listener.getsockname()[0]).is_loopback:
                 warning = (
                     f"the host refuses BBR, so the port for viewers uses {default}, which is slower under packet "
-                    f"loss; {remedy} on the host, and restart (docs/transport.md)"
+                    f"loss; {remedy} on the host, and restart (docs/tls.md)"
                 )
     return warning
 

@@ -1,6 +1,6 @@
 """Keys for TLS session tickets, on which all servers with the same certificate agree without a message.
 
-Each day has a key, which is derived from the certificate's private key. docs/decisions/0047 has the reasons.
+Each day has a key, which is derived from the certificate's private key. docs/DECISIONS.md has the reasons.
 """
 
 import hashlib

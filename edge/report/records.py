@@ -1,4 +1,4 @@
-"""The record of one process for one block of ten minutes, as it is stored and sent (docs/reference/report.md).
+"""The record of one process for one block of ten minutes, as it is stored and sent (docs/compatibility.md).
 
 Times are seconds since 1970 by the cluster's clock. Steps and blocks are numbered from then on.
 """

@@ -81,6 +81,13 @@ async def test_only_runbooks_are_served_as_such(site, name):
     assert await status_of(site, "GET", f"/runbooks/{name}", {}) == 404
 
 
+async def test_runbook_is_the_section_of_one_alert(site):
+    async with site.client.get(site.server.make_url("/runbooks/EdgePartition")) as response:
+        text = await response.text()
+    assert (response.content_type, text.partition("\n")[0]) == ("text/plain", "EdgePartition")
+    assert text.count("Severity") == 1
+
+
 async def test_write_requests_are_audited_without_secrets(site, caplog):
     requests = [
         (Role.PURGE, "/v1/purge", {"url": "/a", "soft": True}, 202),

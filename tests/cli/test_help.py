@@ -45,7 +45,10 @@ def test_bash_completes_subcommands():
     assert done.stdout == "forget\n"
 
 
-def test_list_of_commands_has_whole_sentences():
+def test_help_lists_each_command_once_in_a_small_group_with_a_whole_sentence():
     text = CliRunner().invoke(main, ["--help"], terminal_width=80).output
-    commands = text.partition("Commands:\n")[2].splitlines()
-    assert [line for line in commands if line.endswith(("...", "e.g."))] == []
+    groups = [group.splitlines()[1:] for group in text.partition("and exit.\n\n")[2].split("\n\n")]
+    assert max(map(len, groups)) < 10
+    lines = [line for group in groups for line in group]
+    assert sorted(line.split()[0] for line in lines) == VISIBLE
+    assert [line for line in lines if line.endswith(("...", "e.g."))] == []

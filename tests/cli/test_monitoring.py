@@ -59,9 +59,7 @@ async def test_scrape_has_the_metrics_token_as_the_docs_derive_it(tmp_path, runn
         "monitoring", str(tmp_path), "--scrape", f"--admin={node.member.admin}", f"--token-file={file}"
     )
     (job,) = read_yaml(tmp_path / "edge-prometheus.yaml")["scrape_configs"]
-    [command] = [
-        block.text for block in blocks("docs/reference/viewer-counts.md") if "sha256sum" in block.text
-    ]
+    [command] = [block.text for block in blocks("docs/monitoring.md") if "sha256sum" in block.text]
     documented = await asyncio.to_thread(
         subprocess.check_output, command.replace("admin.token", str(file)), shell=True, text=True
     )

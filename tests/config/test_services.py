@@ -139,5 +139,5 @@ def test_the_file_with_the_settings_may_have_services():
 
 
 def test_the_manual_has_all_fields():
-    page = (Path(__file__).parents[2] / "docs/reference/services.md").read_text("utf-8")
+    page = (Path(__file__).parents[2] / "docs/services.md").read_text("utf-8")
     assert [one.name for one in service_fields() if f"`{one.name}`" not in page] == []

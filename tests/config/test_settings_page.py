@@ -1,5 +1,6 @@
 """docs/SETTINGS.md is up to date, and its examples are valid."""
 
+import re
 import runpy
 from pathlib import Path
 
@@ -33,3 +34,10 @@ def test_defaults_can_be_typed_as_shown(fields):
     for one in fields:
         if one.name != "name":
             assert convert(one, default_of(one), one.path) == one.default
+
+
+def test_each_setting_stands_once_with_the_common_ones_first_and_the_constants_last():
+    paths = re.findall(r"^\| `(\w+\.\w+)` \|", TOOL["PAGE"].read_text("utf-8"), re.MULTILINE)
+    assert sorted(paths) == sorted(one.path for fields in SECTIONS.values() for one in fields)
+    assert "admission.kbps" in paths[:30]
+    assert "gossip.suspicion_mult" in paths[-30:]

@@ -8,8 +8,9 @@ import pytest
 import yaml
 
 from edge.admin.tokens import metrics_token
+from edge.chart_files import runbooks
 from helm.alerts import CASES, RULES, alerts, checks, promtool_test
-from helm.render import MANIFESTS, ROOT, example, pod_spec, render, values_of
+from helm.render import MANIFESTS, example, pod_spec, render, values_of
 from needs import needs
 from wait import PATIENCE_S
 
@@ -73,7 +74,7 @@ def test_alerts_have_a_runbook_and_select_only_this_release():
     default = alerts("monitoring.prometheusRule.enabled=true")
     for one in default:
         assert one["annotations"]["runbook_url"] == f"http://127.0.0.1:7701/runbooks/{one['alert']}"
-        assert (ROOT / f"docs/runbooks/{one['alert']}.md").is_file()
+        assert one["alert"] in runbooks()
     assert len(alerts()) >= 30
     for one in alerts():
         assert one["annotations"]["runbook_url"] == f"https://docs.example/{one['alert']}"

@@ -140,7 +140,7 @@ async def set_up_single_node(host, flags=""):
     await host.run(
         f"edge init /etc/edge --name a --zone pune --address {HOST.address} --origin http://{ORIGIN.address} {flags}"
     )
-    page = (ROOT / "docs/reference/single-nodes.md").read_text()
+    page = (ROOT / "docs/by-hand.md").read_text()
     steps = re.search(r"## Run\n.*?```sh\n(.*?)```", page, re.DOTALL)[1].replace("sudo ", "")
     await host.run(
         steps.replace("# turns on BBR", "|| true  # a container may not").replace(
@@ -168,6 +168,15 @@ def settings_in_the_manual():
     fields = {field.path: field for field in field_types()}
     found = {"log.access_path": "/var/log/edge/access.log", "identity.file": "/var/lib/edge/identity.pem"}
     assert all(path in (ROOT / "docs/SETTINGS.md").read_text() for path in found.values())
+    found |= {  # the pages name these in their text
+        "cache.disk_path": "/var/cache/edge",
+        "dns.records_file": "/etc/edge/records.zone",
+        "nginx.tls_tickets": True,
+        "public.proxy_protocol_bind": "0.0.0.0:7784",
+        "routing.places_file": "/etc/edge/places.txt",
+        "signing.keys_file": "/etc/edge/keys.json",
+        "signing.required_prefixes": ["/live/"],
+    }
     for page in sorted((ROOT / "docs").rglob("*.md")):
         for block in re.findall(r"```toml\n(.*?)```", page.read_text(), re.DOTALL):
             tables = tomllib.loads(block.replace('"10.0.0.1:', f'"{HOST.address}:'))
@@ -176,7 +185,8 @@ def settings_in_the_manual():
                 found |= {
                     f"{section}.{name}": value for name, value in pairs if f"{section}.{name}" in fields
                 }
-    return found
+    copied = [path for path in found if path.endswith("_file")]  # by `edge init`, if they are relative
+    return found | {path: str(Path("/etc/edge", found[path])) for path in copied}
 
 
 @pytest.mark.nightly
@@ -212,6 +222,7 @@ async def test_settings_of_the_manual_work_under_the_units(host, tmp_path, backe
         "admin.token": "a-long-random-word-for-this-test\n",
         "s3-keys": "AWS_ACCESS_KEY_ID=AKIAEXAMPLE\nAWS_SECRET_ACCESS_KEY=example-secret\n",
         "records.zone": "",
+        "services.toml": '[[services]]\nname = "images"\npaths = ["/img/"]\n',
     }
     paths = {
         one

@@ -9,12 +9,17 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-MANUAL = [ROOT / "README.md", *sorted((ROOT / "docs").glob("[a-z]*.md"))]
+_FOR_CONTRIBUTORS = ("comparison", "match", "remedies", "simulation", "systems")
+DOCS = sorted((ROOT / "docs").glob("*.md"))
+MANUAL = [
+    ROOT / "README.md",
+    *(one for one in DOCS if one.stem.islower() and one.stem not in _FOR_CONTRIBUTORS),
+]
 MARKDOWN = [
     *ROOT.glob("*.md"),
     *(one for top in ("docs", "helm", "manifests") for one in sorted((ROOT / top).rglob("*.md"))),
 ]
-NOT_RUN = "<sub>Tests do not run this block: "
+NOT_RUN = "<!-- not run: "
 
 
 @dataclass(frozen=True)
@@ -22,6 +27,11 @@ class Block:
     language: str
     text: str
     is_run: bool
+
+    @property
+    def file(self):
+        """The name in the first line of a TOML block. One without it is a part of a node's own settings."""
+        return name[1] if (name := re.match(r"# (\w+\.toml)\n", self.text)) else "edge.toml"
 
     def commands(self):
         """Each command, with an expression for its output if the page shows one. An `sh` block is one command."""

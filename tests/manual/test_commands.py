@@ -1,37 +1,31 @@
-"""Runs the commands of the manual, as a reader would. tests/processes/test_paid_match.py runs those of that page."""
+"""Runs the commands of the manual, as a reader would. Those of paid-match.md and tls.md have their own tests."""
 
-import json
 import re
 import sys
 import time
-import tomllib
 from pathlib import Path
 
 import pytest
 
 from certificates import Authority
+from manual.cluster import EXAMPLE, with_lines
 from manual.pages import MANUAL, ROOT, blocks
 from manual.shell import open_shell
 from needs import needs
 from wait import PATIENCE_S
 
-# These pages use the two nodes of reference/single-nodes.md, as they are.
+# These pages use the two nodes of `TWO_NODES`, as they are.
 WITH_TWO_NODES = (
-    "troubleshooting",
-    "purge",
-    "events",
-    "report",
-    "overload",
-    "loadtest",
-    "keys",
+    *("troubleshooting", "purge", "events", "report", "overload", "loadtest", "monitoring"),
     "other-cdns",  # last, because it ends with all viewers at another CDN
 )
-# These use the first node alone. It is restarted with the settings that a page has given before a command.
-WITH_THEIR_SETTINGS = (
-    *("backup-encoders", "origins", "services", "caching", "routing", "signing", "tls", "dns"),
-    "monitoring",  # last, because its variables stay
-)
-OTHERS = ("README", "quickstart", "zone-addresses", "transport", "operations", "nginx", "paid-match")
+# These use the first node alone. It is restarted with the files that a page gives before its first command.
+WITH_THEIR_SETTINGS = ("backup-encoders", "origins", "services", "caching", "routing", "paid-access")
+OTHERS = ("README", "hosts", "operations", "by-hand", "nginx", "paid-match", "tls")
+TWO_NODES = """
+origins = ["http://10.0.0.9:80"]
+zones.pune.nodes = { pune-1 = "10.0.0.1", pune-2 = "10.0.0.2" }
+"""
 FAILED = "-- failed --"
 # Load tests are short and small. Their verdict, exit code 1, depends on how busy the machine is.
 LOAD = (r"--viewers \d+ --duration \w+", "--viewers 3 --duration 2s || [ $? = 1 ]")
@@ -86,15 +80,11 @@ def test_each_page_with_commands_is_run():
 @pytest.mark.integration
 @needs("curl", "unshare", "ip")
 def test_readme(reader):
-    look, start, fail, load = (block for block in blocks(ROOT / "README.md") if block.is_run)
+    """The page gives these commands for the demo, which takes long to start."""
     (reader.folder / ".venv").symlink_to(Path(sys.executable).parents[1])
-    reader.type("edge origin --bind 127.0.0.1:8080 > origin.log 2>&1 &")
-    reader.follow(start)
-    reader.type("edge members", ".*3 of 3 alive.*")
-    reader.follow(look, fail)  # the page gives the first for the demo, which takes long to start
-    reader.type("edge members", ".*edge-2 unreachable.*")
-    reader.follow(load)
-    assert list(reader.folder.glob("build/drive/*/report.html"))
+    reader.type("edge run --node-zone pune 2> edge.log &")
+    reader.wait_for("127.0.0.1:7701/readyz")
+    reader.follow(*blocks(ROOT / "README.md"))
 
 
 @pytest.mark.integration
@@ -106,52 +96,76 @@ def test_nginx_page(reader):
 
 @pytest.mark.integration
 @needs("unshare", "ip")
-def test_quick_start(reader):
-    (description,) = (block.text for block in page("quickstart") if block.language == "toml")
-    assert len(description.splitlines()) <= 30
-    (reader.folder / "cluster.toml").write_text(description)
+def test_hosts_page(reader):
+    assert len(EXAMPLE.splitlines()) <= 30
+    (reader.folder / "cluster.toml").write_text(EXAMPLE)
     files = Authority(reader.folder).sign("tls", "cdn.example.com", "*.cdn.example.com")
     (reader.folder / "cdn.pem").write_text("".join(file.read_text() for file in files))
-    reader.follow(*page("quickstart"))
+    reader.follow(*page("hosts"))
 
 
-def to_toml(sections):
-    lines = []
-    for name, tables in sections.items():
-        for table in tables if isinstance(tables, list) else [tables]:
-            lines.append(f"[[{name}]]" if isinstance(tables, list) else f"[{name}]")
-            lines += [f"{key} = {json.dumps(value)}" for key, value in table.items()]
-    return "\n".join(lines)
-
-
-class FirstNode:
-    """The node of /etc/edge, in place of systemd."""
+class Hosts:
+    """The nodes of a cluster file, in place of the script and systemd. /etc/edge is that of the first."""
 
     def __init__(self, reader):
-        self._reader, self._file = reader, reader.folder / "etc/edge/edge.toml"
-        self._initial = self._file.read_text()
-        self._command = re.search(r"ExecStart=(.*)", self._file.with_name("edge.service").read_text())[1]
+        self._reader = reader
+        reader.type("ip address add 10.0.0.0/24 dev lo; edge origin --bind 0.0.0.0:80 > origin.log 2>&1 &")
+        reader.type("export EDGE_ADMIN=http://10.0.0.1:7701 EDGE_ADMIN_TOKEN_FILE=/etc/edge/admin.token")
 
-    def start(self):
-        self._reader.type(f"{self._command} --node-drain-s 0 2>> edge-1.log & first=$!")
+    def install(self, description):
+        (self._reader.folder / "cluster.toml").write_text(description)
+        self._reader.type("edge init hosts --cluster cluster.toml; cp hosts/keys/admin.token .")
 
-    def restart_with(self, text):
-        """Put the lines of `text` into their sections of the file that `edge init` wrote."""
-        settings = tomllib.loads(self._initial)
-        # Without seeds and stored peers, it does not wait for the second node.
-        settings["gossip"]["seeds"] = []
-        for name, added in tomllib.loads(self._reader.localize(text)).items():
-            settings[name] = added if isinstance(added, list) else settings.get(name, {}) | added
-        if "origins" in settings["cache"]:
-            del settings["cache"]["origin"]
-        self._reader.type("kill $first; wait $first; rm -f /etc/edge/state/* /var/cache/edge/state.db*")
-        self._file.write_text(to_toml(settings))
-        self.start()
-        self._reader.wait_for(f"{settings['admin']['bind']}/readyz")
+    def start(self, name, job, *flags):
+        root = self._reader.folder / ("" if name == "pune-1" else name)
+        self._reader.type(f"mkdir -p {root}/var/lib/edge; cp -r hosts/{name}/etc {root}")
+        file = root / "etc/edge/edge.toml"
+        file.write_text(re.sub('"/(etc|var)/', rf'"{root}/\1/', file.read_text()))
+        flags = " ".join(("--cache-backend embedded --node-drain-s 0", *flags))
+        self._reader.type(f"edge run --config {file} {flags} 2>> {name}.log & {job}=$!")
+
+    def restart_alone(self, description):
+        self._reader.type("kill $first; wait $first; rm -r /var/lib/edge")
+        self.install(description)
+        self.start("pune-1", "first", "--gossip-seeds 10.0.0.1:7700")
+        self._reader.wait_for("10.0.0.1:7701/readyz")
+
+
+@pytest.mark.nightly
+@pytest.mark.integration
+@needs("curl", "unshare", "ip", "jq")
+def test_cluster_file_and_the_pages_that_use_it(reader):
+    hosts = Hosts(reader)
+    hosts.install(TWO_NODES)
+    hosts.start("pune-1", "first")
+    hosts.start("pune-2", "second")
+    reader.type("edge members", ".*2 of 2 alive.*")
+    reader.wait_for("10.0.0.2:7701/readyz")
+    for name in WITH_TWO_NODES:
+        reader.follow(*page(name))
+
+    operations = page("operations")
+    (forget,) = (block for block in operations if "members forget" in block.text)
+    reader.follow(*(block for block in operations if block != forget))
+    reader.type("kill $second; wait $second")
+    reader.follow(forget)
+
+    for name in WITH_THEIR_SETTINGS:
+        description, is_started = TWO_NODES, False
+        for block in page(name):
+            if block.file == "cluster.toml":
+                description = with_lines(description, block.text)
+            elif block.file == "services.toml":
+                (reader.folder / block.file).write_text(block.text)
+            elif block.is_run and not is_started:
+                hosts.restart_alone(description)
+                is_started = True
+            reader.follow(block)
+    assert not any("Traceback" in one.read_text() for one in reader.folder.glob("*.log"))
 
 
 def write_certificates(folder):
-    """The files that the pages take for granted."""
+    """The files that the page takes for granted."""
     (folder / "etc/haproxy").mkdir()
     (folder / "etc/keepalived").mkdir()
     (tls := folder / "etc/edge/tls").mkdir()
@@ -163,34 +177,27 @@ def write_certificates(folder):
 
 @pytest.mark.nightly
 @pytest.mark.integration
-@needs("curl", "unshare", "ip", "jq", "haproxy", "promtool")
-def test_two_nodes_and_the_pages_that_use_them(reader):
+@needs("curl", "unshare", "ip", "haproxy", "promtool")
+def test_nodes_by_hand(reader):
     reader.type("ip address add 10.0.0.0/24 dev lo; edge origin --bind 0.0.0.0:80 > origin.log 2>&1 &")
-    init, *checks = (block for block in page("reference/single-nodes") if block.is_run)
+    init, *others = page("by-hand")
     reader.follow(init)
-    first = FirstNode(reader)
-    first.start()
+    write_certificates(reader.folder)
     second = init.text.replace("/etc/edge", "second").replace("edge-1", "edge-2")
     reader.type("mkdir second; cp /etc/edge/cluster.key second")
     reader.type(second.replace("--address 10.0.0.1", "--address 10.0.0.2"))
-    reader.type("edge run --config second/edge.toml --admin-bind 127.0.0.2:7701 2> edge-2.log & second=$!")
-    reader.follow(*checks)
-    write_certificates(reader.folder)
-    for name in (*WITH_TWO_NODES, "zone-addresses", "transport"):
-        reader.follow(*page(name))
+    reader.type("edge run --config second/edge.toml --admin-bind 127.0.0.2:7701 2> edge-2.log &")
 
-    *while_both_run, forget = page("operations")
-    reader.follow(*while_both_run)
-    reader.type("kill $second; wait $second")
-    reader.follow(forget)
-
-    for name in WITH_THEIR_SETTINGS:
-        settings = None
-        for block in page(name):
-            if block.language == "toml":
-                settings = block.text
-            elif block.is_run and settings:
-                first.restart_with(settings)
-                settings = None
-            reader.follow(block)
+    file = reader.folder / "etc/edge/edge.toml"
+    initial = file.read_text()
+    command = re.search(r"ExecStart=(.*)", file.with_name("edge.service").read_text())[1]
+    start = f"{command} --node-drain-s 0 2>> edge-1.log & first=$!"
+    reader.type(start)
+    for block in others:
+        if block.language == "toml":
+            reader.type("kill $first; wait $first")
+            file.write_text(with_lines(initial, reader.localize(block.text)))
+            reader.type(start)
+            reader.wait_for(f"{'10' if '[admin]' in block.text else '127'}.0.0.1:7701/readyz")
+        reader.follow(block)
     assert not any("Traceback" in one.read_text() for one in reader.folder.glob("*.log"))

@@ -40,7 +40,7 @@ def broken_mentions(text):
 
 
 def test_broken_links_are_found():
-    text = '[a](no-such.md#x) <img src="nor.svg"> [b](https://example.org) [c](README.md#try-it) [d](#nor)'
+    text = '[a](no-such.md#x) <img src="nor.svg"> [b](https://example.org) [c](README.md#documentation) [d](#nor)'
     assert broken_links(ROOT / "README.md", text) == ["no-such.md#x", "nor.svg", "#nor"]
     text = "See docs/dns.md, docs/dns.md#nor and docs/nor.md."
     assert broken_mentions(text) == ["docs/dns.md#nor", "docs/nor.md"]

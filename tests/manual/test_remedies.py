@@ -6,7 +6,7 @@ import pytest
 
 from manual.pages import ROOT
 
-PAGE = ROOT / "docs/reference/remedies.md"
+PAGE = ROOT / "docs/remedies.md"
 ROWS = [
     line.strip("| ").split(" | ") for line in PAGE.read_text("utf-8").splitlines() if line.startswith("| [")
 ]

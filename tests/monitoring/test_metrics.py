@@ -16,12 +16,12 @@ from wait import PATIENCE_S
 TOOL = runpy.run_path(str(Path(__file__).resolve().parents[2] / ".ci/metrics.py"))
 # Metrics whose unit is not a base unit, and why they keep it.
 OTHER_UNITS = {
-    "edge_quality_kbps": "CMCD reports bitrates in kbit/s, and limits use the same unit; docs/reference/overload.md",
+    "edge_quality_kbps": "CMCD reports bitrates in kbit/s, and limits use the same unit; docs/overload.md",
     "edge_quality_reach_kbps": "as above",
     "edge_quality_cap_kbps": "as above",
     "edge_cdn_player_kbps": "as above",
     "edge_monsoon_cap_kbps": "as above",
-    "edge_schedule_seconds_until": "documented for autoscalers in docs/reference/events.md",
+    "edge_schedule_seconds_until": "documented for autoscalers in docs/events.md",
 }
 # Every label, and what limits its number of values.
 LABELS = {

@@ -1,4 +1,4 @@
-"""All that may differ between the backends. docs/reference/nginx.md has the same sentences."""
+"""All that may differ between the backends. docs/nginx.md has the same sentences."""
 
 from collections.abc import Callable
 from typing import NamedTuple
@@ -44,7 +44,7 @@ DIFFERENCES = (
         lambda case: case.row.is_live_playlist,
     ),
     Difference(
-        "Only playlists tell players of a [bitrate cap](bitrate-caps.md), because nginx stores segments for longer.",
+        "Only playlists tell players of a [bitrate cap](overload.md), because nginx stores segments for longer.",
         ("header Cmsd-Dynamic",),
         lambda case: case.row.kind != "playlist" and "header Cmsd-Dynamic" not in case.nginx,
     ),

@@ -104,7 +104,7 @@ def check_results(state, rows, embedded, nginx):
 
 
 def test_the_manual_lists_exactly_these_differences():
-    page = (Path(__file__).parents[2] / "docs/reference/nginx.md").read_text("utf-8")
+    page = (Path(__file__).parents[2] / "docs/nginx.md").read_text("utf-8")
     section = page.partition("## What is different from the node's own cache")[2].partition("\n## ")[0]
     listed = [" ".join(item.split()) for item in section.split("\n- ")[1:]]
     assert listed == [*(one.text for one in DIFFERENCES), DRAINING, DEAD]

@@ -1,6 +1,6 @@
 """Players with their default options follow a bitrate cap, and return to the highest rendition after it.
 
-`make speed ARGS='tests/players/test_caps.py -rP'` shows the figures of docs/reference/bitrate-caps.md.
+`make speed ARGS='tests/players/test_caps.py -rP'` shows the figures of docs/overload.md.
 """
 
 import asyncio

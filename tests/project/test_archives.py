@@ -39,7 +39,7 @@ def build(checkout, host):
 
 def install(shell, host, version):
     """The output of the quick start's commands. /opt and /usr are below `host`, and pip has no settings."""
-    commands = blocks("docs/quickstart.md")[0].text.replace("1.2.3", version).replace("sudo ", "")
+    commands = blocks("docs/hosts.md")[0].text.replace("1.2.3", version).replace("sudo ", "")
     commands = re.sub(r"(?<!\S)/(opt|usr)/", rf"{host}/\1/", commands)
     return shell(f"(set -e; unset ${{!PIP_@}}; export PIP_CONFIG_FILE=/dev/null\n{commands}echo {DONE})")
 

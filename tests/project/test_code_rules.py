@@ -13,7 +13,6 @@ from manual.pages import MARKDOWN
 from wait import PATIENCE_S
 
 ROOT = Path(__file__).resolve().parents[2]
-DECISIONS = "docs/decisions"
 
 
 def test_program_fails_and_names_each_violation(tmp_path):
@@ -103,21 +102,6 @@ def test_all_packages_have_tests():
 
 def test_tests_are_no_packages():
     assert not list((ROOT / "tests").rglob("__init__.py")), "pytest runs with importmode=importlib"
-
-
-def misnumbered(names):
-    """Files whose number does not follow that of the file before."""
-    return [name for number, name in enumerate(sorted(names), 1) if not name.startswith(f"{number:04}-")]
-
-
-def test_decisions_are_numbered_without_gaps_and_linked():
-    assert misnumbered(["0001-a.md", "0003-b.md"]) == ["0003-b.md"]
-    assert misnumbered(["0001-a.md", "0001-b.md"]) == ["0001-b.md"]
-    names = [path.name for path in (ROOT / DECISIONS).glob("[0-9]*.md")]
-    assert names
-    assert not misnumbered(names)
-    index = (ROOT / DECISIONS / "README.md").read_text("utf-8")
-    assert not [name for name in names if f"({name})" not in index]
 
 
 def make_targets(makefile):

@@ -1,4 +1,4 @@
-"""10,000 streams and a week of sums stay within the bounds of docs/reference/report.md."""
+"""10,000 streams and a week of sums stay within the bounds of docs/report.md."""
 
 import asyncio
 import random

@@ -9,7 +9,7 @@ from edge.state.viewers.slowdown import NETWORKS_MIN
 
 _ADVICE = (
     "A node learns its bandwidth when its link is full for the first time. To teach it before a match, fill the link "
-    f"with `edge loadtest --curve` from machines in {NETWORKS_MIN} or more networks (docs/overload.md)."
+    f"with `edge loadtest --curve` from machines in {NETWORKS_MIN} or more networks (docs/events.md)."
 )
 
 

@@ -1,4 +1,4 @@
-"""The SQLite file in which a node stores orders: durable events, purges and revocations (docs/reference/orders.md).
+"""The SQLite file in which a node stores orders: durable events, purges and revocations (docs/compatibility.md).
 
 Every value is JSON with a CRC-32, because SQLite checks only its own structure. The purges of one transaction share one
 row, to save statements: after each statement the thread needs the GIL again, and waits for it while the node is busy.

@@ -1,4 +1,4 @@
-# The alerts, as a Prometheus rule file. Each has a page in docs/runbooks/. The chart and `edge monitoring` replace the selector
+# The alerts, as a Prometheus rule file. Each has a section in docs/runbooks/. The chart and `edge monitoring` replace the selector
 # of the job, which every series needs, and the URL of the runbook.
 # Critical alerts page: for viewers, or because data or access control is at risk. Alerts about causes are warnings.
 groups:

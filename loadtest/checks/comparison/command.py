@@ -19,6 +19,7 @@ from loadtest.checks.comparison.figures import Result
 from loadtest.checks.comparison.first_viewer import plan
 from loadtest.checks.comparison.first_viewer.run import run_cases
 from loadtest.checks.comparison.first_viewer.table import format_outcomes
+from loadtest.checks.comparison.headlines import format_headlines
 from loadtest.checks.comparison.limits import describe_learned
 from loadtest.checks.comparison.run import Run, plan_rounds, run_together
 from loadtest.checks.comparison.scenarios import PATHS, PEAKS, SCENARIOS, Parameters
@@ -28,7 +29,8 @@ from loadtest.checks.comparison.verdicts import judge_all, judge_all_monsoon, ju
 from loadtest.load.drive.machines import media3_option
 from loadtest.load.report.files import write_report
 
-PAGE = Path(__file__).resolve().parents[3] / "docs/reference/comparison.md"
+README = Path(__file__).resolve().parents[3] / "README.md"
+PAGE = README.parent / "docs/comparison.md"
 _DEFAULT = Parameters()
 _NAMES = (*SCENARIOS, *plan.NAMES)
 _TABLES = (set(SCENARIOS) - {*PEAKS, *PATHS}, set(PEAKS), set(PATHS), set(plan.NAMES))
@@ -133,9 +135,7 @@ class _Report(msgspec.Struct):
 @click.option(
     "--resume", is_flag=True, help="Keep the runs in --out, except those for which the machine was too slow."
 )
-@click.option(
-    "--write", is_flag=True, help="Put the table into docs/reference/comparison.md, and draw its picture."
-)
+@click.option("--write", is_flag=True, help="Put the results into docs/comparison.md and the README.")
 def comparison_command(
     scenarios: tuple[str, ...],
     systems: tuple[str, ...],
@@ -234,6 +234,8 @@ def _write_page(sections: dict[str, list[Result]], count: str, seconds: int) -> 
         _write_table(
             section, format_table(results), count if results[0].groups else f"{count} of {seconds} s"
         )
+        readme = with_results(README.read_text("utf-8"), format_headlines(section, results), section)
+        README.write_text(readme, "utf-8")
     if "results" in sections:
         from loadtest.checks.comparison import plot  # noqa: PLC0415  # matplotlib takes a second to import
 

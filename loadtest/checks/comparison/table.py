@@ -1,4 +1,4 @@
-"""The results as a Markdown table, for the terminal and for docs/reference/comparison.md."""
+"""The results as a Markdown table, for the terminal and for docs/comparison.md."""
 
 import re
 from collections.abc import Sequence

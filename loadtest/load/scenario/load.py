@@ -145,5 +145,5 @@ def _explain(message: str, raw: dict[str, Any], where: str) -> ConfigError:
             return ConfigError(f"{where}: {place}", f"no kind {kind!r}", closest(kind, kinds))
     elif not place:
         known = f"a scenario has {', '.join(one for one in Scenario.__struct_fields__ if one not in _NOT_WRITTEN)}"
-    hint = known or "docs/reference/simulation.md lists the fields"
+    hint = known or "docs/simulation.md lists the fields"
     return ConfigError(f"{where}: {place}" if place else where, problem[:1].lower() + problem[1:], hint)

@@ -242,4 +242,4 @@ HARMLESS = (
     "hijack",
     "slander",
     "replay",
-)  # do not lead to a quarantine; docs/reference/trust.md explains why
+)  # do not lead to a quarantine; docs/SECURITY.md explains why

@@ -97,7 +97,7 @@ async def all_are_served_at_home(centre):
 
 
 class Ffmpeg:
-    """Started as docs/reference/dns.md says."""
+    """Started as docs/dns.md says."""
 
     def __init__(self, centre, name):
         source = f"-rw_timeout {TTL_S + 5}000000 -i https://{name}{PATH}"
@@ -153,7 +153,7 @@ async def lose_pune(centre, ffmpegs, players):
 async def start_hls_js(open_viewer, name):
     """Returns a function like `Ffmpeg.plays_after`."""
     viewer = await open_viewer("hls.js", "live")
-    await viewer.play(f"https://{name}{PATH}", with_options=True, file="reference/dns.md")
+    await viewer.play(f"https://{name}{PATH}", with_options=True, file="dns.md")
     await watching.wait_until_steady([viewer])
     assert (viewer.latest_node, sum(one.redirects for one in viewer.requests)) == (PUNE.name, 0)
 

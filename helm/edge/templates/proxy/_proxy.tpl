@@ -1,4 +1,4 @@
-{{/* HAProxy between an ingress controller and the pods. docs/decisions/0035 has the reasons. */}}
+{{/* HAProxy between an ingress controller and the pods. docs/DECISIONS.md has the reasons. */}}
 
 {{/* `yes` if the proxies run. */}}
 {{- define "edge.hasProxy" -}}
