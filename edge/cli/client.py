@@ -154,7 +154,7 @@ def _tls_options() -> list[Any]:
             ("cert", "Client certificate, PEM, if the node requires one."),
             (
                 "ca",
-                "Certificate authorities, PEM, that sign the node's certificate [default: the system's].",
+                "Certificate authorities, PEM, that sign the servers' certificates [default: the system's].",
             ),
         )
     ]

@@ -67,7 +67,9 @@ class Addresses:
             remedy = "Check the scheme and the port, the log of that node, and `edge origins`."
         elif origin == self._entry:
             text = f"{origin} cannot be reached: {error}."
-            remedy = "Check the URL, that the node runs, its public.bind, and firewalls on the way."
+            remedy = (
+                "Check the URL and its DNS records, that the node runs at its public.bind, and firewalls."
+            )
         else:
             text = f"{origin}, which {source} names, cannot be reached: {error}."
             remedy = f"{_REMEDY}, and open its port in firewalls."

@@ -131,19 +131,17 @@ def _check_ways_in(
         surveys = [nodes[member.name] for member in behind]
         seen = [item for node in surveys for item in (node.balancers or {}).items()]
         alive = {address for address, lives in seen if lives}
-        for address in sorted({address for address, _ in seen} - alive):
+        dead = sorted({address for address, _ in seen} - alive)
+        for address in dead:
             text = f"The balancer {address} of {url} is dead."
             report.add("problem", "failover", text, "Start its host, or HAProxy there.")
         if all(node.balancers is None for node in surveys):
             text = f"Whether a second machine would take over {url} is not known: no HAProxy asks its nodes."
             report.add("note", "failover", text)
-        elif len(alive) < 2:
-            text = (
-                f"Viewers have a single way in: {url} has {'only one' if alive else 'no'} balancer that runs."
-            )
-            report.add(
-                "problem", "failover", text, "Run two, with keepalived: `balancers` in the cluster file."
-            )
+        elif len(alive) + len(dead) < 2:
+            text = f"Viewers have a single way in: {url} has {'only one' if seen else 'no'} balancer."
+            remedy = "Run two, with keepalived: `balancers` in the cluster file."
+            report.add("problem", "failover", text, remedy)
         else:
             report.add("ok", "failover", f"{url} has {len(alive)} balancers and {len(behind)} nodes.")
 

@@ -91,7 +91,7 @@ def check_reserve(report: Diagnosis, address: str, members: Sequence[ListedMembe
     left = sum(load.capacity for load in loads) - max((load.capacity for load in loads), default=0)
     if len(loads) < 2:
         text = f"{_STALLS} fewer than two nodes take viewers at {shown(address)}."
-        report.add("warning", "failover", text, "Add a node with the same public.zone_advertise.")
+        report.add("warning", "failover", text, "Start a missing node of that zone, or add one.")
     elif viewers > left:
         text = f"{_STALLS} {shown(address)} has {viewers:,} viewers, and room for {left:,} without its largest node."
         report.add("warning", "failover", text, "Add a node to that zone.")

@@ -158,7 +158,7 @@ async def test_dead_standby_balancer(zone):
     await zone.start()
     zone.balancers[1].stop()
     await asyncio.sleep(5)
-    assert f"The balancer {STANDBY} of https://{ACTIVE}:{zone.port} is dead." in await zone.problems()
+    assert await zone.problems() == [f"The balancer {STANDBY} of https://{ACTIVE}:{zone.port} is dead."]
 
 
 async def test_dead_zone_address(zone):
