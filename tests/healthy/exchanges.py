@@ -39,7 +39,7 @@ class Exchange:
 
     @property
     def is_probe(self):
-        """Whether an origin has got it from a node that wants to know if it works (services.md)."""
+        """Whether an origin has got it from a node that wants to know if it works (remedies.md)."""
         return self.headers.get("Range") == "bytes=0-65535"
 
     @property

@@ -17,9 +17,9 @@ SOON_S = 1.0  # a cache may add this to the time that the origin takes
 SHARED_S = 5  # of a body without a length (caching.md)
 _SETTLED_S = 2.0  # after a fault, caches may still have its errors
 _NOTICED_S = _SETTLED_S + 5  # the same, if a check has to find that the origin is back (backup-encoders.md)
-_PROBED_PATHS = 3  # at a time, by each node (services.md)
+_PROBED_PATHS = 3  # at a time, by each node (remedies.md)
 _CHECKS_PER_S = 2  # of a failing stream, by each node at each origin
-_ATTEMPTS = 3  # for one request of a viewer, while the origin fails (services.md)
+_ATTEMPTS = 3  # for one request of a viewer, while the origin fails (remedies.md)
 
 
 def assert_rules(run, heading="The nodes break a rule"):
@@ -57,7 +57,7 @@ def origin_gets_only_what_is_asked_or_shared(run):
 
 
 def probes_follow_failures(run):
-    """They ask for what viewers have asked for. They outlast the viewers only while they fail (services.md)."""
+    """They ask for what viewers have asked for. They outlast the viewers only while they fail (remedies.md)."""
     paths = {"/", *(one.path for one in (*run.requested, *run.fetched))}
     for exchange in run.probes:
         if not (_may_pause_origin(run, exchange) and exchange.target in paths):
@@ -240,7 +240,7 @@ def _has_strayed(run, player):
 
 
 def _may_pause_origin(run, exchange):
-    """Whether requests may have failed by then. Nodes then probe the origin, and may pause it (services.md)."""
+    """Whether requests may have failed by then. Nodes then probe the origin, and may pause it (remedies.md)."""
     fault = run.scene.fault
     return bool(fault) and (fault.is_error or fault.kind == "pause") and exchange.ended_at >= fault.at
 
@@ -286,5 +286,5 @@ def _stall_s(scene, player):
         return fault.length_s + channel.target_s + PAUSE_S * (fault.kind == "pause")
     # One failing variant moves its whole stream, also to other numbers (backup-encoders.md).
     has_copy = fault.where == FIRST_COPY and len(channel.copies) > 1 and (channel.is_dash or not scene.backup)
-    has_backup = scene.backup == 0 and (channel.is_live or fault.kind != 404)  # else no failure (services.md)
+    has_backup = scene.backup == 0 and (channel.is_live or fault.kind != 404)  # else no failure (remedies.md)
     return channel.target_s if has_copy or has_backup else math.inf

@@ -195,7 +195,6 @@ def test_sizing_promises_no_more_than_was_run_without_a_fault():
     page = with_sizing(page, values, "2 cores")
     assert "| 2 Mb/s | 790 | 2,000 | - | - | - |" in page
     assert "served 1,000 live viewers at 2 Mb/s, and its balancer 390 with TLS" in page
-    assert "which nobody has run, that is 33,000 and 12,000." in page
     assert "| watched renditions, in the main process | 1,500 |" in page
 
 

@@ -102,8 +102,7 @@ class Site:
 
 
 def test_certbot_gets_and_renews_the_certificate(tmp_path):
-    *_, hook, certbot = (block.text for block in blocks("docs/tls.md"))
-    (self_signed,) = (block.text for block in blocks("docs/tls.md") if "openssl req" in block.text)
+    hook, certbot, self_signed = (block.text for block in blocks("docs/tls.md") if block.language == "sh")
     with open_shell(tmp_path) as shell:
         site = Site(shell, tmp_path)
         site.write_files(hook)

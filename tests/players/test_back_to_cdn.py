@@ -12,7 +12,7 @@ from players.browser import library_of
 pytestmark = [pytest.mark.nightly, needs("ffmpeg", "nginx", CHROMIUM)]
 
 MAIN = "/live/multivariant.m3u8"
-(ON_ERROR,) = (block.text for block in blocks("docs/other-cdns.md") if block.language == "js")
+(ON_ERROR,) = (block.text for block in blocks("docs/other-cdns.md") if "Hls.Events.ERROR" in block.text)
 PAGE = """<!doctype html><video muted autoplay></video><script src=hls.js></script><script>
 const video = document.querySelector("video"), player = new Hls(), cdnUrl = "%s";
 let shown = "";

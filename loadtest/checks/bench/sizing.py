@@ -30,7 +30,6 @@ LIMITS = {
     "sessions.paid": "new sessions a second in a paid match",
 }
 _STORE = Path(__file__).resolve().parents[3] / "docs/benchmarks.json"
-_EXAMPLE_CORES = 16
 _BLOCK = re.compile(r"(<!-- make bench: ([\w-]+) -->\n).*?(<!-- end -->)", re.DOTALL)
 
 Values = Mapping[str, float]
@@ -95,12 +94,10 @@ def _limits(values: Values) -> str:
 
 
 def _example(values: Values, machines: str) -> str:
-    run, scaled = (
-        [_cell(scaled_viewers(values, column, _USUAL_KBPS, cores)) for column in ("plain", "balancer")]
-        for cores in (CORES, _EXAMPLE_CORES)
+    node, balancer = (
+        _cell(scaled_viewers(values, column, _USUAL_KBPS, CORES)) for column in ("plain", "balancer")
     )
     return (
-        f"Limited to half a core each, a node with nginx served {run[0]} live viewers at {_USUAL_KBPS // 1000} Mb/s, "
-        f"and its balancer {run[1]} with TLS ({machines}).\n"
-        f"Extrapolated to {_EXAMPLE_CORES} cores, which nobody has run, that is {scaled[0]} and {scaled[1]}."
+        f"On half a core each, a node served {node} live viewers at {_USUAL_KBPS // 1000} Mb/s, "
+        f"and its balancer {balancer} with TLS ({machines})."
     )

@@ -23,7 +23,7 @@ from loadtest.load.scenario.curve import ViewerCurve
 from loadtest.load.scenario.load import load
 
 CROWD_MAX = 4000  # the cities have no more addresses
-BUSY_SHARE = 0.7  # of the processors, up to which the crowd grows; faults and procedures need the rest
+BUSY_SHARE = 0.6  # of the processors, up to which the crowd grows; faults and procedures need the rest
 _CURVE = "world-cup-final"
 _VIEWERS_MIN = 8  # so that each fault meets both players in both cities
 _SESSION_S = (120, 900)

@@ -1,4 +1,4 @@
-"""The function in docs/cloudfront.md, run by Node.js behind a mock of CloudFront."""
+"""The function in docs/other-cdns.md, run by Node.js behind a mock of CloudFront."""
 
 import json
 import re
@@ -19,12 +19,12 @@ pytestmark = pytest.mark.integration
 
 CDN = "https://d111111abcdef8.cloudfront.net"
 NODE_JS = Path(playwright.__file__).with_name("driver") / "node"
-RECIPE = Path(__file__).parents[3] / "docs" / "cloudfront.md"
+RECIPE = Path(__file__).parents[3] / "docs" / "other-cdns.md"
 
 
 def mock_cloudfront(secret, urls):
     """For each URL, the status that the function answers with, or the path that goes to the cache."""
-    [code] = re.findall(r"```js\n(.*?)```", RECIPE.read_text(), re.DOTALL)
+    [code] = re.findall(r"```js\n(.*?)```", RECIPE.read_text().partition("### CloudFront")[2], re.DOTALL)
     paths = json.dumps([url.removeprefix(CDN).partition("?")[0] for url in urls])
     calls = f"{paths}.map((uri) => handler({{request: {{uri}}}})).map((one) => one.statusCode ?? one.uri)"
     program = f"{code.replace('SECRET', secret)}console.log(JSON.stringify({calls}));"
