@@ -106,7 +106,7 @@ def test_monitoring_and_a_rotation_of_the_key(production):
     assert "Peak viewers" in reader.follow("Monitor it")
     reader.follow("Monitor it", 1)
     assert "final: starts at" in reader.follow("Check before the match")
-    assert "No problems" in reader.run(SECTIONS["Check before the match"][1].splitlines()[0])
+    assert "no problems, no warnings" in reader.run(SECTIONS["Check before the match"][1].splitlines()[0])
     assert (
         kubectl("get", "servicemonitor,prometheusrule", "-n", release.namespace, "-o", "name").count("/edge")
         == 2
