@@ -24,7 +24,7 @@ A cluster needs none of these to start. This page is generated from the code by 
 
 In a cluster file, write `section.field = value` below `[settings]`.
 [The chart has the same names](concepts.md#where-settings-go). `edge run` also takes variables and flags. Flags
-override variables, and variables override its file:
+override variables, and variables override the file that `--config` or `EDGE_CONFIG` names:
 
 ```text
 [log]                  EDGE_LOG_LEVEL=debug        --log-level debug
@@ -35,7 +35,7 @@ level = "debug"
   the table names.
 - Words may be in upper or lower case; `yes`, `on`, `no` and `off` are accepted for `true` and `false`.
 - In variables and flags, lists are separated by commas: `10.0.0.1:7700,10.0.0.2:7700`.
-- A change needs a restart, except in the section `log`, in services and CDNs, and where a file is reloaded.
+- A change needs a restart. Services, CDNs and reloaded files need none, and `SIGHUP` applies the section `log`.
 
 `edge config show` prints what a node would use, and where each value comes from.
 """
