@@ -320,7 +320,9 @@ def _begin_trial(reroute: Reroute, seen: Situation, offered: tuple[int, ...]) ->
     cdns = [source for source in untried if source.startswith(CDN_PREFIX)]
     zones = [source for source in untried if source not in cdns]
     # The nearest zone where most of the trial fits comes first. A small part may have too few viewers for a verdict.
-    zones.sort(key=lambda zone: -min(wanted, seen.room(reroute, zone, _FILL_LOAD)))
+    # Once a target has helped, the rest are likely to follow, so the zone should have room for them too.
+    needed = len(offered) if any(target.has_helped for target in judged) else wanted
+    zones.sort(key=lambda zone: -min(needed, seen.room(reroute, zone, _FILL_LOAD)))
     # Once `_FAILED_ZONES_MAX` targets were no better, only CDNs are tried.
     failed = sum(not target.has_helped for target in judged)
     for source in cdns if failed >= _FAILED_ZONES_MAX else zones + cdns:

@@ -189,6 +189,12 @@ def test_zones_that_act_at_once_share_the_room_or_the_excess_of_a_target(viewers
     assert [groups_by_zone(next_step(reroute, seen)) for reroute in both] == [{"pune": groups}] * 2
 
 
+@pytest.mark.parametrize(("viewers", "zone"), [(780, "goa"), (730, "delhi")])
+def test_a_second_trial_goes_to_the_nearest_zone_with_room_for_the_rest(viewers, zone):
+    seen = situation([HALF_MOVED], {"pune": 800, "delhi": viewers})._replace(choices=["pune", "delhi", "goa"])
+    assert groups_by_zone(next_step(HALF_MOVED, seen)) == {"pune": 8, zone: 2}
+
+
 def test_a_group_goes_from_a_full_target_straight_to_the_next():
     step = next_step(HALF_MOVED, situation([HALF_MOVED], {"pune": 960, "delhi": 0}))
     assert (groups_by_zone(step), step.staying) == ({"pune": 7, "delhi": 1}, HALF_MOVED.staying)
