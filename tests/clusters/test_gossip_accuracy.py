@@ -38,7 +38,7 @@ async def test_known_load_is_the_nodes_own_load_at_most_a_second_ago(cluster):
     await asyncio.sleep(8)  # until the averages over three seconds are stable
     own, known = [], []  # (time, load, top) of pune, as known by pune and by delhi
     begin = time.monotonic()
-    while time.monotonic() - begin < 7:
+    while time.monotonic() - begin < 12:  # a steady load has a new version once a second
         own.append((time.monotonic(), *await load_and_top(cluster, "pune", "pune")))
         known.append((time.monotonic(), *await load_and_top(cluster, "delhi", "pune")))
         await asyncio.sleep(0.06)

@@ -154,3 +154,17 @@ def test_missing_viewers_alone_are_no_evidence(reports_visits):
                 trust.on_visit(name, f"{second} {number}", network.now)
         network.run(1.0)
     assert (trust.faults[Fault.LOAD] > 0) is not reports_visits
+
+
+@pytest.mark.parametrize("reported", [0, VISITS])
+def test_visits_are_judged_even_if_no_more_viewers_are_sent_there(reported):
+    network = Network()
+    network.start_cluster(5)
+    trust = network.nodes["1"].trust
+    for second in range(20):
+        for node in network.nodes.values():
+            node.update_load(structs.replace(load(reported), rps=second), network.now)
+        for number in range(VISITS if second == 14 else 0):
+            trust.on_visit("5", str(number), network.now)
+        network.run(1.0)
+    assert (trust.faults[Fault.LOAD] > 0) is (reported == 0)

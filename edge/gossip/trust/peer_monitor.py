@@ -108,7 +108,7 @@ class PeerMonitor:
         self._report_floods(now)
         self._false_suspicions.evaluate(now)
         self._check_loads(now)
-        self._check_redirected_viewers(now)
+        self._check_viewers(now)
         self._check_event_rates(now)
         if core.reputation.is_idle(now):
             return
@@ -206,15 +206,21 @@ class PeerMonitor:
                 core.capacity_override.pop(name, None)
                 core.load_floor.pop(name, None)
 
-    def _check_redirected_viewers(self, now: float) -> None:
-        """Visit nodes that do not report the viewers that this node sent them, if most other nodes do."""
-        nodes = self._redirected.nodes(now)
-        self._visits.nodes(now)  # forgets old ones
+    def _check_viewers(self, now: float) -> None:
+        """Check that other nodes report this node's viewers and visits, unless the network may be at fault."""
+        targets = self._redirected.nodes(now)
+        visited = self._visits.nodes(now)
         core = self._core
-        if not nodes or core.interval.partitioned or core.probe_success.worst(now) < _ANSWERED_MIN:
+        if not (targets or visited):
             return
+        if not core.interval.partitioned and core.probe_success.worst(now) >= _ANSWERED_MIN:
+            self._request_visits(targets, now)
+            self._check_visits(visited, now)
+
+    def _request_visits(self, nodes: list[str], now: float) -> None:
+        """Visit nodes that do not report the viewers that this node sent them, if most other nodes do."""
         honest = 0
-        missing = list[tuple[str, int]]()  # with the viewers that each one reported
+        missing = []
         for name in nodes:
             sent = self._redirected.count_max(name, now)
             if sent < _REDIRECTED_MIN or (reported := self._reported_viewers(name, now)) is None:
@@ -224,20 +230,20 @@ class PeerMonitor:
                 continue
             sent = self._redirected.count(name, now)
             if reported < _MISSING_MAX * sent and sent >= _REDIRECTED_MIN:
-                missing.append((name, reported))
+                missing.append(name)
         # Otherwise viewers arrive nowhere, which is no node's fault.
         if honest >= 2 and honest > len(missing):
-            for name, reported in missing:
-                self._check_visits(name, reported, now)
+            for name in missing:
+                if now - self._visited_at.get(name, -math.inf) >= _VISIT_EVERY_S:
+                    self._visited_at[name] = math.inf
 
-    def _check_visits(self, name: str, reported: int, now: float) -> None:
-        """Blame a node that reports fewer viewers than this node's own visits; request visits if there were none."""
-        visits = self._visits.count(name, now)
-        if visits >= _REDIRECTED_MIN:
-            if reported < _MISSING_MAX * visits:
+    def _check_visits(self, nodes: list[str], now: float) -> None:
+        """Blame nodes that report fewer viewers than this node's own visits."""
+        for name in nodes:
+            visits = self._visits.count(name, now)
+            reported = self._reported_viewers(name, now)
+            if visits >= _REDIRECTED_MIN and reported is not None and reported < _MISSING_MAX * visits:
                 self._core.reputation.add_fault(name, Fault.LOAD, now, min(1.0, visits / VISITS))
-        elif now - self._visited_at.get(name, -math.inf) >= _VISIT_EVERY_S:
-            self._visited_at[name] = math.inf
 
     def _reported_viewers(self, name: str, now: float) -> int | None:
         """Return the most viewers that a node reported lately; None if it is too new or its report too old."""
