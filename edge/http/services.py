@@ -57,10 +57,14 @@ class ServiceIndex:
             service.name: self.counters.get(service.name, ServiceCounters()) for service in table.services
         }
         self._rules = {service.name: QueryRule.parse(service.query_rule) for service in table.services}
+        self.clear_caches()
+        return sorted({prefix for _, prefix in changed})
+
+    def clear_caches(self) -> None:
+        """Forget the results for earlier targets. Those of past segments are never needed again."""
         self._locate_cached.cache_clear()
         self._inside_cached.cache_clear()
         self._key_of_cached.cache_clear()
-        return sorted({prefix for _, prefix in changed})
 
     def locate(self, host: str, path: str, query: str) -> Located:
         """The object at a Host, raw path and raw query.

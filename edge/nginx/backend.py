@@ -148,7 +148,7 @@ class NginxBackend:
             "nginx-heartbeat": self._heartbeat.run,
             "nginx-errors": self._error_log.run,
             "nginx-revoked": self._revoked.run,
-            "heap": keep_heap_trimmed,
+            "heap": lambda: keep_heap_trimmed(self._cache.services.clear_caches),
         }
 
     @property

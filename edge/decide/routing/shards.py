@@ -41,7 +41,7 @@ def shard_orders(nodes: tuple[NodeCapacity, ...], zone: str, shards: int) -> tup
     return tuple(orders)
 
 
-@functools.lru_cache(maxsize=4096)
+@functools.lru_cache(maxsize=256)  # small, because capacities keep changing, and old ones rarely return
 def rank_for_shard(nodes: tuple[NodeCapacity, ...], shard: Shard) -> tuple[str, ...]:
     """Names of the nodes by rendezvous hashing, weighted by capacity; they need not be in the shard's zone."""
     key = f"shard {shard.zone}/{shard.number}"
