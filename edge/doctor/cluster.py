@@ -64,8 +64,8 @@ async def examine_cluster(http: aiohttp.ClientSession, admin: str) -> Diagnosis:
     _check_ways_in(report, view.members, nodes)
     _check_origins(report, nodes)
     for node in nodes.values():
-        for whose, (begins, ends) in node.certificates.items():
-            check_dates(report, whose, begins, ends, "problem")
+        for whose, validity in node.certificates.items():
+            check_dates(report, whose, validity.begins, validity.ends, "problem")
     scheduled = [path for event in schedule.events for path in event.paths]
     watched = [one.stream for one in view.viewers.by_stream if one.stream.startswith("/")]
     paths = list(dict.fromkeys(scheduled + watched))[:_STREAMS_MAX]

@@ -38,6 +38,13 @@ _QUESTION = "survey"
 _ORIGINS_MAX = 32
 
 
+class Validity(Struct, frozen=True):
+    """When a certificate is valid, in Unix seconds."""
+
+    begins: float  # 0: unknown
+    ends: float
+
+
 class NodeSurvey(Struct, frozen=True, kw_only=True):
     """The answer of one node."""
 
@@ -47,7 +54,7 @@ class NodeSurvey(Struct, frozen=True, kw_only=True):
     name_servers: int  # of the cluster's domain; 0 if it has none
     balancers: dict[str, bool] | None  # by address: whether it lives. None: the node has no agent
     protocols: list[str]  # that browsers get at its URL; empty if it cannot connect there
-    certificates: dict[str, tuple[float, float]]  # by whose it is: when it begins (0: unknown) and ends
+    certificates: dict[str, Validity]  # by whose it is
     origins: dict[str, bool]  # by URL: whether it accepts connections, and does not count as failed
 
 
@@ -98,11 +105,13 @@ class Surveyor:
             shared[path] = ", ".join(sorted(value)) if isinstance(value, tuple) else str(value)
         proxies = config.routing.trusted_proxies
         certificates = {
-            f"the {port} port of {member.name}": (0.0, ends) for port, ends in self.expiries().items() if ends
+            f"the {port} port of {member.name}": Validity(0.0, ends)
+            for port, ends in self.expiries().items()
+            if ends
         }
         for ip, probe in self.way_in.probes.items():
             if probe.validity:
-                certificates[f"{member.zone_url} at {ip}"] = probe.validity
+                certificates[f"{member.zone_url} at {ip}"] = Validity(*probe.validity)
         # A balancer that is not named by its address may be a pod, which another one replaces.
         balancers = {
             ip: lives for ip, lives in self.way_in.agent.balancers().items() if lives or ip in proxies
