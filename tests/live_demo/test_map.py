@@ -173,7 +173,7 @@ async def check_summary(drawn, page):
     ]
     async with page.expect_popup() as opened:
         await page.click("#summary a:text('EdgeStreamStuck')")
-    assert (await (await opened.value).inner_text("body")).startswith("# EdgeStreamStuck")
+    assert (await (await opened.value).inner_text("body")).startswith("EdgeStreamStuck\n")
     await (await opened.value).close()
     assert (await page.text_content("#summary-state")).startswith("In trouble: critical. Refused: warning")
     assert await overflowing_elements(page) == []

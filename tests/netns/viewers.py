@@ -57,7 +57,7 @@ class Request(NamedTuple):
 
     @property
     def is_media(self):
-        """Whether it is for a playlist or segment, not for a route."""
+        """Whether it is for a playlist or segment, not for a route or a steering manifest."""
         return self.path.startswith("/live/")
 
     @property
@@ -72,7 +72,7 @@ class Request(NamedTuple):
 
     @property
     def succeeded(self):
-        return self.status == (200 if self.is_media else 302)
+        return self.status == (302 if self.path.startswith("/v1/route") else 200)
 
     @property
     def met_a_cap(self):
