@@ -82,7 +82,7 @@ class FaultyNode(Node):
 
     async def _flood(self, target):
         """Send valid datagrams with the loads of unknown nodes."""
-        sock, encryptor = self._sockets.gossip, self.gossip._core.outbox._encryptor
+        sock, encryptor = self._sockets.gossip, self.gossip._core.outbox.encryptor
         version, load = self.gossip.member.incarnation, Load(10, 1000, 10, 1000, 100, 1)
         rows = [LoadRow(f"nobody-{number}", version + number, load) for number in range(_FLOOD_PAYLOAD_ROWS)]
         payload = b"[" + encode(Loads(rows)) + b"]"
